@@ -102,6 +102,71 @@ fn the_commands_that_make_way_for_an_edit_change_the_same_file() {
     run(&mut shell(&site, rehearse)).code(0);
 }
 
+/// Writes a fleet with a router at home, and a printer and a camera in another house.
+fn write_two_houses(site: &Site) {
+    let fleet = r#"{"local": true, "agents": [{"name": "pi", "dials_in": true}],
+        "groups": [{"name": "mum", "agents": ["pi"]}, {"name": "home", "agents": ["local"]}],
+        "targets": [{"name": "router", "address": "ping://192.168.1.1", "group": "home"},
+            {"name": "printer", "address": "ping://192.168.1.21", "group": "mum"},
+            {"name": "cam", "address": "http://me:hunter2@192.168.1.22/live", "group": "mum"},
+            {"name": "tv", "address": "http://192.168.1.23/status", "group": "mum"}]}"#;
+    fs::write(dir(site).join("fleet.json"), fleet).unwrap();
+}
+
+#[test]
+fn the_command_that_adds_a_device_at_home_leaves_its_namesake_alone() {
+    const BEFORE: &str = "at the manager's site, run: ";
+    for (words, code, name, expected) in [
+        ("printer=192.168.1.21", 0, "local-printer", "ping://192.168.1.21"),
+        ("printer=192.168.1.21 --set alerts=false", 1, "local-printer", "alerts = false"),
+        ("tv=http://192.168.1.23/status", 0, "local-tv", "/status"),
+        ("- --set alerts=false", 0, "laser", "alerts = false"),
+    ] {
+        let site = Site::new(0);
+        write_two_houses(&site);
+        let words =
+            Vec::from_iter(["add", "--config", "fleet.json"].into_iter().chain(words.split(' ')));
+        let add = || run_with(&mut manager(&site, &words), "192.168.1.21 laser\n");
+        run(&mut shell(&site, &hint(add().code(code), BEFORE))).code(0);
+
+        let settings = |name| run(&mut manager(&site, &["set", name]));
+        settings(name).code(0).stdout_has(expected).stdout_has("agents = local");
+        assert!(!settings("printer").code(0).stdout.contains("alerts"));
+        assert!(!add().to_string().contains(BEFORE), "{words:?}");
+    }
+}
+
+#[test]
+fn no_command_adds_a_device_at_home_twice_or_shows_its_secrets() {
+    let site = Site::new(0);
+    write_two_houses(&site);
+    let again = run(&mut manager(&site, &["add", "router=192.168.1.1"]));
+    again.code(0).stdout_has("add --group SITE");
+
+    for (words, code) in [
+        ("add cam=http://me:hunter2@192.168.1.22/live", 0),
+        ("add tv=http://192.168.1.23/status --set headers.Key=hunter2", 1),
+    ] {
+        let said = run(&mut manager(&site, &Vec::from_iter(words.split(' '))));
+        let said = format!("{}{}", said.code(code).stdout, said.stderr);
+        assert!(said.contains("add it under another name") && !said.contains("hunter2"), "{said}");
+    }
+}
+
+#[test]
+fn a_list_gives_its_settings_only_to_new_targets_and_names_the_others() {
+    let site = Site::new(0);
+    write_two_houses(&site);
+    let add = |setting, list| run_with(&mut manager(&site, &["add", "-", "--set", setting]), list);
+    let list = "router=192.168.1.1\nphone=192.168.1.50\n";
+    add("alerts=false", list).code(0).stdout_has("1 added").stdout_has("by --set: router\n");
+    add("alerts=false", list).code(0).stdout_has("0 added").stdout_has("by --set: router\n");
+    assert!(!run(&mut manager(&site, &["set", "router"])).code(0).stdout.contains("alerts"));
+    add("alrets=false", list).code(1).stderr_has("unknown key");
+    // The setting needn't even suit a target that doesn't get it.
+    add("body=Welcome", "router=192.168.1.1\nwiki=http://192.168.1.51/\n").code(0);
+}
+
 #[test]
 fn the_command_that_lists_the_receivers_works() {
     let site = Site::new(0);

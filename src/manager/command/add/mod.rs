@@ -1,5 +1,6 @@
 //! `tcpmon-manager add`: adds targets to the fleet file.
 
+mod home;
 mod list;
 mod names;
 mod preview;
@@ -66,7 +67,8 @@ A heartbeat, such as backup=heartbeat:1d, is a job that must call a secret URL
 once per period, or with backup='heartbeat:30 2 * * 1-5' after each start of
 that cron schedule. `status NAME` prints the URL.
 A LIST is a table, a hosts file, or lines such as NAME=HOST:PORT. A row without
-a port is pinged too, unless another row gives its host a port.
+a port is pinged too, unless another row gives its host a port. With a LIST,
+--set applies only to the new targets.
 The exit code is 1 if a line can't be parsed.",
     free_max: TARGETS_MAX,
 };
@@ -93,7 +95,12 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
                 .map_err(|error| Error::new(format!("{error}{}", file_hint(args.positionals()))))?,
         };
         if !settings.is_empty() {
-            fleet.set_added_targets(outcome.added.len(), &outcome.present, &settings)?;
+            outcome.settings = settings.clone();
+            outcome.lacking_settings =
+                fleet.set_added_targets(outcome.added.len(), &outcome.present, &settings)?;
+            if list.is_none() {
+                outcome.require_settings()?;
+            }
             let limit = if list.is_some() { SHOWN_TARGETS_MAX } else { usize::MAX };
             outcome.list_new_targets(fleet, limit);
         }

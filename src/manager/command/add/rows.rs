@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt;
 
-use super::{LISTED_NAMES_MAX, names, preview, twins};
+use super::{LISTED_NAMES_MAX, home, names, preview, twins};
 use crate::base::error::Result;
 use crate::base::hint;
 use crate::base::secret::Credentials;
 use crate::base::text::{format_list, limit_lines};
 use crate::base::units::Host;
-use crate::model::config::edit::fail_on_problems;
+use crate::model::config::edit::{Setting, fail_on_problems};
 use crate::model::config::{
     BUILT_IN, Exchange, Fleet, FleetAgent, FleetTarget, NO_PORT, PROBLEMS_MAX, Placements,
     RowTraits, SCHEMES_HINT, Service, SkipReason, USES_UDP, default_name_for, has_udp_scheme,
@@ -27,7 +27,7 @@ const CONTAINER_HINT: &str = "on a bridge, localhost is this container; to check
 const COLLISION_HINT: &str = "rows with the same address may be devices at different sites: give each row an existing group, or import each site with --group";
 const UNGROUPED_HINT: &str = "the fleet already had some of these names and addresses without a group; set NAME group=GROUP moves such a target, and remove NAME deletes a duplicate";
 
-/// Maximum number of rows that are named as present under another name or in a group.
+/// Maximum number of rows that a hint names as already present.
 const LISTED_ALIASES_MAX: usize = 100;
 
 /// The outcome of adding a list of targets to a fleet.
@@ -43,6 +43,12 @@ pub struct AddOutcome {
     pub(super) present: Vec<Name>,
     /// A note for each row whose target has another name, or a group that the row lacks.
     aliases: Vec<String>,
+    /// The [`home::argument`] of each row that only other sites check.
+    missing_at_home: Vec<Option<String>>,
+    /// The values of `--set`.
+    pub(super) settings: Vec<Setting>,
+    /// The targets that were present, and don't have those settings.
+    pub(super) lacking_settings: Vec<Name>,
     /// One message for each input row that was skipped, with the reason.
     pub(super) skipped: Vec<String>,
     /// The number of skipped rows that were invalid, as opposed to valid but unsupported.
@@ -71,15 +77,11 @@ impl AddOutcome {
     /// Returns hints about anything in the new targets that may surprise the user.
     pub(crate) fn hints(&self) -> Vec<String> {
         let mut hints = self.ignored.clone();
-        if !self.aliases.is_empty() {
-            let aliases = format_list(&self.aliases, LISTED_ALIASES_MAX);
-            let remedy = if self.is_from_menu {
-                format!("to rename a target, type: {}", hint::manager("set NAME name=NEW"))
-            } else {
-                "for a device at another site, add --group SITE".to_string()
-            };
-            hints.push(format!("already present: {aliases}; {remedy}"));
+        if !self.lacking_settings.is_empty() {
+            let names = format_list(&self.lacking_settings, LISTED_ALIASES_MAX);
+            hints.push(format!("already present, and not changed by --set: {names}"));
         }
+        hints.extend(self.alias_hint());
         for (text, names) in &self.notes {
             hints.push(text.replacen("{}", &format_list(names, LISTED_NAMES_MAX), 1));
         }
@@ -89,6 +91,35 @@ impl AddOutcome {
             hints.push("set works on the new targets only once they are added".to_string());
         }
         hints
+    }
+
+    /// Names the rows that are present under another name or in a group, and says what to do if they
+    /// are other devices.
+    fn alias_hint(&self) -> Option<String> {
+        if self.aliases.is_empty() {
+            return None;
+        }
+        let aliases = format_list(&self.aliases, LISTED_ALIASES_MAX);
+        let remedy = if !self.missing_at_home.is_empty() {
+            let instructions = home::instructions(&self.missing_at_home, &self.settings);
+            format!("for a device at the manager's site, {instructions}")
+        } else if self.is_from_menu {
+            format!("to rename a target, type: {}", hint::manager("set NAME name=NEW"))
+        } else {
+            "for a device at another site, add --group SITE".to_string()
+        };
+        Some(format!("already present: {aliases}; {remedy}"))
+    }
+
+    /// Fails if a target that was present lacks the settings, because `add` doesn't change it.
+    pub(super) fn require_settings(&self) -> Result<()> {
+        let Some(name) = self.lacking_settings.first() else { return Ok(()) };
+        let command = hint::manager(&format!("set {name} KEY=VALUE"));
+        let mut lines = vec![format!(
+            "target {name} already exists, with other settings; to change them, run: {command}"
+        )];
+        lines.extend(self.alias_hint());
+        Err(lines.join("\n").into())
     }
 
     /// Returns a line with the name and address of each new target, followed by the hints.
@@ -270,6 +301,8 @@ pub(super) fn add_rows_to(
     // The targets that earlier rows of a list stood for.
     let mut listed = HashSet::new();
     let mut row_names = RowNames::new();
+    // The rows without a group that a target in a group stands for.
+    let mut found_in_groups = Vec::new();
     // The group whose rows each ungrouped target stands for, by the target's position.
     let mut owners = HashMap::new();
     let mut ungrouped: Vec<_> = rows.iter().map(|row| find_ungrouped(fleet, &index, row)).collect();
@@ -303,6 +336,9 @@ pub(super) fn add_rows_to(
             Ok(RowTarget::Present(target)) => {
                 let is_repeated = !row.is_named && !listed.insert(target.name.clone());
                 outcome.record_present(row, target, is_repeated);
+                if row.group.is_none() && target.group.is_some() && !is_repeated {
+                    found_in_groups.push(row);
+                }
                 // A disabled row must not pause another one that has taken over its address.
                 let position = index[target.name.as_str()][0];
                 if position >= first_new {
@@ -356,8 +392,35 @@ pub(super) fn add_rows_to(
         }
     }
 
+    if fleet.agents.iter().any(FleetAgent::is_built_in) {
+        outcome.missing_at_home = missing_at_home(fleet, index, &found_in_groups);
+    }
     outcome.describe_new_targets(fleet, &Placements::default());
     outcome
+}
+
+/// Returns a [`home::argument`] with a free name for each of `rows` whose address the built-in agent
+/// doesn't probe.
+fn missing_at_home(
+    fleet: &Fleet,
+    mut index: TargetIndex,
+    rows: &[&Service],
+) -> Vec<Option<String>> {
+    let mut arguments = Vec::new();
+    for row in rows.iter().take(LISTED_ALIASES_MAX) {
+        let Ok((address, _)) = &row.endpoint else { continue };
+        let targets = look_up(fleet, &index, &address_key(address, None));
+        let is_probed_here = targets.iter().any(|it| it.probers().is_none() || names_built_in(it));
+        if is_probed_here || address.kind.is_heartbeat() {
+            continue;
+        }
+        let own = names::candidates(row, address).swap_remove(0);
+        let names = [own.clone(), format!("{BUILT_IN}-{own}")];
+        let name = unused_name(&names, &index, &mut HashMap::new());
+        arguments.push(home::argument(&name, row));
+        index.insert(name, Vec::new());
+    }
+    arguments
 }
 
 /// Returns the row's name or, if it has none, its text without any password.

@@ -98,7 +98,7 @@ fn split_words(arg: &str) -> Vec<&str> {
 }
 
 /// Splits `NAME=ADDRESS`. An `=` after a colon belongs to a URL.
-fn split_name(word: &str) -> Option<(&str, &str)> {
+pub(super) fn split_name(word: &str) -> Option<(&str, &str)> {
     word.split_once('=').filter(|(name, _)| !name.contains(':'))
 }
 

@@ -30,7 +30,7 @@ use draft::Draft;
 pub(crate) use remove::Removed;
 pub(crate) use select::{Section, Selector, fail_on_problems};
 pub(crate) use show::{Change, SettingRow, describe_problem};
-pub(crate) use target::is_target_key;
+pub(crate) use target::{is_target_key, may_hold_secret};
 
 /// A key and the value that a user typed for it. An empty value restores the default.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -263,39 +263,35 @@ impl Fleet {
         created.map_err(|error| format!("{unknown}\n{}", about(&"to create it", &error)))
     }
 
-    /// Applies `settings` to the last `count` targets, which `add` has just created.
-    ///
-    /// Fails unless the targets that were `present` already have these settings, because `add`
-    /// doesn't change them.
+    /// Applies `settings` to the last `count` targets, which `add` has just created. Returns those of
+    /// the targets that were `present` that lack these settings, and leaves them unchanged.
     pub(crate) fn set_added_targets(
         &mut self,
         count: usize,
         present: &[Name],
         settings: &[Setting],
-    ) -> Result<(), String> {
+    ) -> Result<Vec<Name>, String> {
         if has_key(settings, "name") {
             return Err("give the name in front of the address, as in NAME=HOST:PORT".into());
         }
         let present: HashSet<&Name> = present.iter().collect();
         let first_new = self.targets.len() - count;
+        let mut lacking = Vec::new();
         for index in 0..self.targets.len() {
             let target = &self.targets[index];
             let name = &target.name;
             if index < first_new && !present.contains(name) {
                 continue;
             }
-            let edited =
-                self.edited_target(target, settings).map_err(|error| about(name, &error))?;
-            if index >= first_new {
-                self.targets[index] = edited;
-            } else if to_json_line(&edited) != to_json_line(target) {
-                return Err(format!(
-                    "target {name} already exists, with other settings; to change them, run: {}",
-                    hint::manager(&format!("set {name} KEY=VALUE"))
-                ));
+            match self.edited_target(target, settings) {
+                Ok(edited) if index >= first_new => self.targets[index] = edited,
+                Ok(edited) if to_json_line(&edited) == to_json_line(target) => {}
+                // Without a new target, only a present one can reveal a mistake in the settings.
+                Err(error) if index >= first_new || count == 0 => return Err(about(name, &error)),
+                _ => lacking.push(name.clone()),
             }
         }
-        Ok(())
+        Ok(lacking)
     }
 }
 

@@ -22,6 +22,12 @@ pub(crate) fn is_target_key(key: &str) -> bool {
     own.contains(&key) || options.contains(&table_key(key))
 }
 
+/// Returns whether a target's `key` is part of what its probes send, which can include secrets.
+pub(crate) fn may_hold_secret(key: &str) -> bool {
+    let (own, _) = Draft::default().read_keys::<FleetTarget>();
+    !own.contains(&key) || key == SCRIPT || key == "address"
+}
+
 impl Fleet {
     /// Returns a copy of `target` with `settings` applied.
     pub(super) fn edited_target(
