@@ -12,6 +12,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use crate::base::crc32::crc32;
 use crate::base::error::{Error, Result};
 use crate::base::json::object_fields;
 use crate::base::secret::{Credentials, Secret};
@@ -46,6 +47,11 @@ const BATCH_BYTES: usize = 4 * 1024 * 1024;
 /// The status codes with which InfluxDB rejects invalid lines (see the responses under "Write data"
 /// in its API documentation).
 const REFUSALS: PermanentStatuses = PermanentStatuses { content: &[400, 422], everything: &[] };
+/// The same for a URL that has yet to accept anything. InfluxDB also answers 400 if that lacks `org`
+/// or `db`.
+const FIRST_REFUSALS: PermanentStatuses = PermanentStatuses { content: &[422], everything: &[] };
+/// How InfluxDB says that it has stored what it could, as when some results are older than it keeps.
+const PARTIAL_WRITE: &str = "partial write";
 
 /// The persistent state of an export.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -62,9 +68,19 @@ pub struct Progress {
     pub delivered_at: Option<Wall>,
     /// When deliveries began to fail, and the latest error. `None` if deliveries are not failing.
     pub failing: Option<(Wall, String)>,
+    /// The checksum of the URL that last accepted a request. The URL itself may be secret.
+    working_url: Option<u64>,
 }
 
-object_fields!(Progress: places, delivered, missed, refused, delivered_at, failing);
+object_fields!(Progress: places, delivered, missed, refused, delivered_at, failing, working_url);
+
+impl Progress {
+    /// Returns whether the URL with this `checksum` has accepted results. Earlier releases saved only
+    /// the number of those.
+    fn has_delivered_to(&self, checksum: u64) -> bool {
+        self.working_url.map_or(self.delivered > 0, |working| working == checksum)
+    }
+}
 
 /// An export's configuration and progress, for display.
 pub type ExportRow = (ExportRule, Progress);
@@ -307,13 +323,16 @@ impl Export {
         };
         let mut headers = vec![("Content-Type", "text/plain; charset=utf-8")];
         headers.extend(authorization.as_ref().map(|value| ("Authorization", value.expose())));
+        let checksum = u64::from(crc32(endpoint.url.to_string().as_bytes()));
         while !outbox.text.is_empty() {
             let part = whole_lines(&outbox.text, outbox.part_bytes.unwrap_or(usize::MAX));
             let len = part.len();
             let line_count = part.lines().count();
-            let post = Post::new(&endpoint.url, &headers, part.as_bytes(), *timeout, REFUSALS);
+            let has_delivered = lock(&self.progress).has_delivered_to(checksum);
+            let refusals = if has_delivered { REFUSALS } else { FIRST_REFUSALS };
+            let post = Post::new(&endpoint.url, &headers, part.as_bytes(), *timeout, refusals);
             let outcome = route
-                .post(post)
+                .post(Post { refusal_words: Some(PARTIAL_WRITE), ..post })
                 .map_err(|failed| failed.reworded(|text| url.conceal(text, environment)));
             match outcome {
                 Err(DeliveryError { retry: Retry::Shorter, .. }) if line_count > 1 => {
@@ -324,7 +343,8 @@ impl Export {
                     let already_refused = outbox.refused.take().map_or(0, |(count, _)| count);
                     outbox.refused = Some((already_refused + line_count as u64, error));
                 }
-                accepted => accepted?,
+                Err(failure) => return Err(failure),
+                Ok(()) => lock(&self.progress).working_url = Some(checksum),
             }
             outbox.text.drain(..len);
         }

@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tcpmon::base::json::{self, Kind, Value};
 
@@ -515,14 +516,65 @@ fn a_database_that_takes_little_at_once_gets_everything() {
     assert!(status.contains(r#""missed":0,"refused":0,"#), "{status}");
 }
 
+/// Starts a database that accepts the first `count` requests, and answers the others with status 400.
+fn database_that_accepts(count: usize) -> Sink {
+    let requests = AtomicUsize::new(0);
+    let answer = move |body: &str| {
+        let is_accepted = body.is_empty() || requests.fetch_add(1, Ordering::SeqCst) < count;
+        Some(if is_accepted { "204 No Content" } else { "400 Bad Request" })
+    };
+    Sink::start_with(SocketAddr::from((own_loopback(), 0)), answer, usize::MAX)
+}
+
+#[test]
+fn results_wait_while_a_new_url_gets_status_400() {
+    let wrong = database_that_accepts(0);
+    let right = database_that_accepts(usize::MAX);
+    let (site, _agent) = site("");
+    let (mut manager, _) = serve(&site, &[]);
+    let export_to = |database: &Sink| {
+        site.reading(&[
+            "set",
+            "export:db",
+            &format!("influx=http://{}/", database.addr),
+            "since=1d",
+        ])
+    };
+    let mut got = BTreeSet::new();
+    // The second time, the export has delivered, but not to this URL.
+    for _ in 0..2 {
+        export_to(&wrong);
+        manager.stderr.line("export db: post to ");
+        let status = site.reading(&["status"]);
+        assert!(status.contains("answered 400"), "{status}");
+
+        let wanted = stored_points(&site);
+        export_to(&right);
+        until("every stored result", || {
+            got.extend(right.deliveries.try_iter().flat_map(|text| points(&text)));
+            wanted.is_subset(&got).then_some(())
+        });
+    }
+}
+
 #[test]
 fn results_that_a_database_refuses_are_counted() {
-    let at = SocketAddr::from((own_loopback(), 0));
-    let sink = Sink::start(at, Some("400 Bad Request"), usize::MAX);
+    assert_counts_refusals(&database_that_accepts(1));
+}
+
+#[test]
+fn results_that_are_too_old_are_refused_from_the_start() {
+    let partial_write = "400 Bad Request\r\nContent-Length: 13\r\n\r\npartial write";
+    for answer in [partial_write, "422 Unprocessable Content"] {
+        assert_counts_refusals(&Sink::start((own_loopback(), 0).into(), Some(answer), usize::MAX));
+    }
+}
+
+fn assert_counts_refusals(sink: &Sink) {
     let more = format!(r#","export":[{{"name":"bad","influx":"http://{}/"}}]"#, sink.addr);
     let (site, _agent) = site(&more);
     let (mut manager, http) = serve(&site, &[]);
-    manager.stderr.line("export bad: ");
+    manager.stderr.line("export bad: refused results");
     until("refused results", || {
         let text = get(http, "/metrics").body;
         let line = "tcpmon_export_refused_results_total{export=\"bad\"} ";

@@ -111,6 +111,7 @@ impl Webhook {
             refusals: refusals(&self.format, &request.url),
             secrets: &secrets,
             hidden_status: is_teams.then_some(teams_connector_status),
+            refusal_words: None,
         })
     }
 }

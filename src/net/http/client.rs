@@ -122,6 +122,8 @@ pub(crate) struct Post<'a> {
     /// For a service that reports failures with a 2xx status: returns the status that the body of
     /// such a reply stands for, or `None` if the request succeeded.
     pub(crate) hidden_status: Option<fn(&str) -> Option<u16>>,
+    /// The words with which a reply with status 400 rejects this particular message for good.
+    pub(crate) refusal_words: Option<&'a str>,
 }
 
 impl<'a> Post<'a> {
@@ -133,8 +135,17 @@ impl<'a> Post<'a> {
         timeout: Duration,
         refusals: PermanentStatuses,
     ) -> Post<'a> {
-        let method = "POST";
-        Post { method, url, headers, body, timeout, refusals, secrets: &[], hidden_status: None }
+        Post {
+            method: "POST",
+            url,
+            headers,
+            body,
+            timeout,
+            refusals,
+            secrets: &[],
+            hidden_status: None,
+            refusal_words: None,
+        }
     }
 
     /// Sends the request directly to its server, as described for [`post`].
@@ -193,7 +204,10 @@ impl<'a> Post<'a> {
         }
         let kind =
             if matches!(status, 400 | 422) { ErrorKind::InvalidRequest } else { ErrorKind::Other };
-        let retry = self.refusals.retry_policy(status, pause(&response, clock::wall()));
+        let retry = match self.refusal_words {
+            Some(words) if status == 400 && reply.contains(words) => Retry::SkipMessage,
+            _ => self.refusals.retry_policy(status, pause(&response, clock::wall())),
+        };
         Err(DeliveryError { error: Error::with_kind(kind, text), retry })
     }
 
