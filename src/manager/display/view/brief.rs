@@ -1,10 +1,10 @@
 //! The shortened forms of `status`: the one that `--short` asks for, and the one that fits a terminal.
 //!
 //! Both have a line for each site, and leave out the agents, receivers and exports that work. A
-//! terminal's remaining lines go to the targets, beginning with those that aren't up. A target gets
-//! a row of the table if there is space, and otherwise only its name in a list.
+//! terminal's remaining lines go to the targets, beginning with the problems and ending with the devices
+//! that are off. A target gets a row of the table if there is space, and otherwise only its name in a list.
 
-use super::plain::{join_tables, problem_tables, targets_table};
+use super::plain::{is_off, join_tables, problem_tables, targets_table};
 use super::sites::sites_table;
 use crate::base::sort::CompactSort;
 use crate::base::text::wrap;
@@ -55,10 +55,12 @@ impl<'a> BriefStatus<'a> {
         self.join(&overview, self.fit_targets(&targets, rows.saturating_sub(used).max(rows / 3)))
     }
 
-    /// Returns all targets: the problems with alerts, then those without, and then the rest.
+    /// Returns all targets: the problems with alerts, then those without, then the rest, and last the
+    /// devices that are off.
     fn targets(&self) -> Vec<TargetStatus<'a>> {
         let mut targets = self.snapshot.targets_by_severity();
-        targets.compact_sort_by_key(|target| (target.concern(), !is_unusual(target)));
+        targets
+            .compact_sort_by_key(|target| (is_off(target), target.concern(), !is_unusual(target)));
         targets
     }
 
@@ -76,10 +78,10 @@ impl<'a> BriefStatus<'a> {
         join_tables(&[overview.to_string(), targets, FOOTER.to_string()], self.width)
     }
 
-    /// Names as many of `targets` as possible in `rows` lines. Those that aren't up keep their
-    /// rows of the table, with the reason, even if that leaves others unnamed.
+    /// Names as many of `targets` as possible in `rows` lines. Those that are neither up nor off
+    /// keep their rows of the table, with the reason, even if that leaves others unnamed.
     fn fit_targets(&self, targets: &[TargetStatus<'_>], rows: usize) -> String {
-        let unusual = targets.partition_point(is_unusual);
+        let unusual = targets.partition_point(|target| is_unusual(target) && !is_off(target));
         // No line has more names than this, which bounds the work for a large fleet.
         let names_max = rows.saturating_mul(self.width / 3);
         let render = |tabled: usize, listed: usize| {
@@ -139,6 +141,7 @@ fn largest(max: usize, is_allowed: &dyn Fn(usize) -> bool) -> usize {
 mod tests {
     use super::*;
     use crate::manager::board::tests::{MAJORITY, Play, at};
+    use crate::manager::display::view::tables;
     use crate::manager::silences::{Cause, Muted};
 
     /// Returns the status of `count` targets in `rows` lines of 80 columns. The last `failing` are
@@ -151,6 +154,10 @@ mod tests {
         play.rows(10, "a", &[round.as_str(); 3].join(" "));
         let silenced = [names[count - 1].parse().unwrap()];
         play.board.settle(at(31), &Muted::always(Some(Cause::Silence), &silenced));
+        fit(&play, rows)
+    }
+
+    fn fit(play: &Play, rows: usize) -> String {
         let brief = BriefStatus {
             snapshot: &play.board.snapshot(at(31)),
             fleet: &play.fleet,
@@ -175,6 +182,39 @@ mod tests {
         let text = fitted(12, 2, 23);
         assert_eq!(tabled(&text).len(), 12, "{text}");
         assert_eq!(tabled(&text)[..3], ["device-010", "device-011", "device-000"], "{text}");
+    }
+
+    /// Returns a home whose first `off` targets have no alerts and don't answer. Six that are up follow,
+    /// and one that is down.
+    fn home(off: usize) -> Play {
+        let names = Vec::from_iter((0..off + 7).map(|number| format!("device-{number:03}")));
+        let mut play =
+            Play::new(&["a"], &Vec::from_iter(names.iter().map(String::as_str)), MAJORITY);
+        play.fleet.targets[..off].iter_mut().for_each(|target| target.has_alerts_off = true);
+        play.show(0);
+        let round = "x".repeat(off) + "++++++x";
+        play.rows(10, "a", &[round.as_str(); 3].join(" "));
+        let sleeping = Vec::from_iter(names[..off].iter().map(|name| name.parse().unwrap()));
+        play.board.settle(at(31), &Muted::always(Some(Cause::Silence), &sleeping));
+        play
+    }
+
+    #[test]
+    fn devices_that_are_off_get_only_the_rows_that_are_left() {
+        let text = fit(&home(25), 23);
+        let expected = [31, 25, 26, 27, 28, 29, 30, 0].map(|number| format!("device-{number:03}"));
+        assert_eq!(tabled(&text)[..8], expected, "{text}");
+        assert_eq!(text.matches("device-").count(), 32, "{text}");
+    }
+
+    #[test]
+    fn in_the_full_table_devices_that_are_off_follow_those_that_are_up_only_on_a_terminal() {
+        let snapshot = home(1).board.snapshot(at(31));
+        for (width, position) in [(80, 6), (usize::MAX, 0)] {
+            let text = tables(&snapshot, &[], &[], width);
+            assert_eq!(tabled(&text)[position], "device-000", "{text}");
+            assert_eq!(tabled(&text)[7], "device-007", "{text}");
+        }
     }
 
     #[test]

@@ -24,7 +24,7 @@ const GUESSING_NAMES_MAX: usize = 3;
 /// target.
 ///
 /// The targets come last, and the unhealthy ones last among them, so that those stay visible when
-/// the output scrolls.
+/// the output scrolls. On a terminal, the devices that are off follow those that are up.
 pub fn tables(
     snapshot: &Snapshot,
     receivers: &[Receiver],
@@ -32,7 +32,9 @@ pub fn tables(
     width: usize,
 ) -> String {
     let mut targets = snapshot.targets_by_severity();
-    targets.compact_sort_by_key(|target| Reverse(target.concern()));
+    let is_terminal = width != usize::MAX;
+    targets
+        .compact_sort_by_key(|target| (Reverse(target.concern()), is_terminal && is_off(target)));
     let empty_note =
         if snapshot.total + snapshot.unassigned == 0 { "The fleet has no targets.\n" } else { "" };
     let tables = [
@@ -45,6 +47,11 @@ pub fn tables(
         targets_table(snapshot, &targets, width) + empty_note,
     ];
     join_tables(&tables, width)
+}
+
+/// Returns whether a target is a device that may be off, and doesn't answer.
+pub(super) fn is_off(target: &TargetStatus<'_>) -> bool {
+    target.has_alerts_off && !target.state.responds()
 }
 
 /// Formats what a pipe gets in place of the live view, if there is one agent and no group.
