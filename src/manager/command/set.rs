@@ -50,8 +50,14 @@ KEY=VALUE, the command lists the settings that differ from the defaults.
   set laptop name=kitchen-laptop title='Laptop in the kitchen'
   set alert:phone webhook=https://ntfy.sh/my-topic quiet=22:00-07:00
   set --fleet zone=Europe/Berlin page.title=Home
-  set group:bakery title='Bakery' token_file=bakery.token
-To create a token: (umask 077; openssl rand -hex 16 >bakery.token)",
+  set group:bakery title='Bakery'
+A group's token is the password for its page. To create one for a service:
+  sudo install -m 600 -o $(sudo stat -Lc %u /var/lib/tcpmon-manager) \\
+    /proc/sys/kernel/random/uuid /var/lib/tcpmon-manager/bakery.token
+  sudo tcpmon-manager set group:bakery \\
+    token_file=/var/lib/tcpmon-manager/bakery.token
+For a manager in a terminal, put 16 or more random characters into a file with
+mode 600 beside the fleet file, and give its name as token_file.",
     free_max: SETTINGS_MAX,
 };
 
