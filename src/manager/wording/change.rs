@@ -269,6 +269,21 @@ fn is_series(board: &Board, change: &Change, audience: &Selection) -> bool {
     since.is_some() && !change.is_recovery()
 }
 
+/// Returns whether `change` announces a series while its subject works. The news is then that it keeps failing.
+pub(super) fn is_between_outages(board: &Board, change: &Change) -> bool {
+    match (board.find_subject(&change.subject), change.is.condition) {
+        (Some(SubjectIndex::Agent(agent)), Condition::UplinkDown) => {
+            let live = &board.agents[agent];
+            live.uplink_down.is_none() && live.site.steadiness.keeps_failing()
+        }
+        (Some(SubjectIndex::Target(target)), Condition::Down) => {
+            agreeing_rows(board, target, Condition::Down).is_empty()
+                && board.targets[target].steadiness.keeps_failing()
+        }
+        _ => false,
+    }
+}
+
 /// Warns that the recovery from an outage of a target or site won't be announced at once, if that is so.
 pub(super) fn describe_damping(board: &Board, change: &Change) -> Option<String> {
     let steadiness = match board.find_subject(&change.subject)? {
@@ -282,8 +297,10 @@ pub(super) fn describe_damping(board: &Board, change: &Change) -> Option<String>
     };
     let alert = steadiness.open_alert()?;
     let least_wait = steadiness.recovery_wait(Span { until: alert.from, ..alert });
+    // The alert about a series gives the reason elsewhere.
+    let reason = if steadiness.series_since().is_some() { "" } else { "it keeps failing, so " };
     (least_wait == delays::WINDOW)
-        .then(|| "it keeps failing, so the all-clear may wait for ten good minutes".to_string())
+        .then(|| format!("{reason}the all-clear may wait for ten good minutes"))
 }
 
 /// Returns the sites in the audience whose finished loss of `target` is the subject of `change`.
@@ -346,7 +363,9 @@ fn describe_lost_sites(
         text += &format!("; it is reachable again from {}", list_sites(&ended, names));
     }
     if is_series(board, change, names.audience) {
-        text += "; this keeps happening, so the all-clear will wait until it stays reachable";
+        // An alert gives the reason together with the time.
+        text += if names.is_log() { "; this keeps happening, so " } else { "; " };
+        text += "the all-clear will wait until it stays reachable";
     }
     text
 }
@@ -377,6 +396,7 @@ pub(super) fn describe_time(
     let zone = zone_of(board, subject, audience);
     let (words, problem) = match is.condition {
         Condition::Flapping if change.ends_site_outage() => ("it failed at", was),
+        _ if is_between_outages(board, change) => ("since", is),
         _ if is_series(board, change, audience) => ("down repeatedly since", is),
         _ if !change.is_recovery() => ("since", is),
         Condition::Fine if was.since >= is.since => return None,
@@ -410,6 +430,15 @@ fn zone_of<'b>(board: &'b Board, subject: &Subject, audience: &Selection) -> &'b
     board.zones.of(group)
 }
 
+/// Returns the rows that support the `condition` of `target`, including absent ones whose vote still counts.
+fn agreeing_rows(board: &Board, target: TargetNo, condition: Condition) -> Vec<&LiveRow> {
+    let mut rows = board.rows.agreeing(target, condition);
+    if condition == Condition::Down && board.targets[target].vote_expires_at.is_some() {
+        rows.extend(board.rows.absent_after(target, State::Down));
+    }
+    rows
+}
+
 /// Describes a change in a target's condition, and names the agents whose results agree with
 /// the new condition.
 fn describe_target(
@@ -419,10 +448,7 @@ fn describe_target(
     change: &Change,
     names: Names<'_>,
 ) -> String {
-    let mut rows = board.rows.agreeing(target, change.is.condition);
-    if change.is.condition == Condition::Down && board.targets[target].vote_expires_at.is_some() {
-        rows.extend(board.rows.absent_after(target, State::Down));
-    }
+    let rows = agreeing_rows(board, target, change.is.condition);
     let observers = describe_viewpoints(board, target, &rows, names);
 
     let mut suffix = duration_suffix(change, names);
@@ -438,8 +464,10 @@ fn describe_target(
         suffix.extend(describe_failing_sites(board, target, names));
     }
     match change.is.condition {
-        Condition::Down if rows.is_empty() && board.targets[target].steadiness.keeps_failing() => {
-            format!("{name} down repeatedly, although it responds at the moment")
+        Condition::Down if is_between_outages(board, change) => {
+            let all = board.rows.layout().rows_of(target).map(|row| &board.rows[row]);
+            with_failure(&format!("{name} down repeatedly"), &Vec::from_iter(all), names.audience)
+                + "; it responds at the moment"
         }
         Condition::Down => with_failure(&format!("{name} down{observers}"), &rows, names.audience),
         Condition::Flapping if names.is_log() => {

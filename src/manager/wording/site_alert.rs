@@ -3,6 +3,7 @@
 //! A text begins with the news, which says what happened and where, and also serves as the message's
 //! subject. The evidence follows after a semicolon.
 
+use super::change::is_between_outages;
 use super::site::{Cause, SiteText, join_causes};
 use super::site_episode::{Remainder, describe_extents, noun};
 use super::style::{has_one_site, spaced_latency};
@@ -97,7 +98,7 @@ impl SiteText<'_> {
             return self.agent_clauses(text);
         }
         match (self.change.is.condition, self.change.was.condition) {
-            (Condition::UplinkDown, _) if self.is_between_outages() => {
+            (Condition::UplinkDown, _) if is_between_outages(self.board, self.change) => {
                 let outages = self.outages_since(self.change.is.since);
                 self.with_causes(format!("{} keeps failing", self.culprit(&outages)), &outages)
             }

@@ -802,6 +802,7 @@ fn targets_and_lost_targets_have_the_rule_for_repeats_too() {
             ),
             "cabin nodns 120-600, cabin cut 100-114/100",
             "shop off 130-600, local cut 100-114/60",
+            "set cam up_after=1 0, cam down 100-130/50, end 700",
         ],
     );
 }
