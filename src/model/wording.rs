@@ -29,6 +29,7 @@ pub(crate) const POOR: &str = "poor";
 /// What good news about a site adds while other trouble lasts.
 pub(crate) const STILL_POOR: &str = "still poor";
 pub(crate) const STILL_UNSTABLE: &str = "still unstable";
+pub(crate) const NAMES_RESOLVE_AGAIN: &str = "name resolution works again";
 pub(crate) const SILENCED: &str = "silenced";
 /// Describes the targets that are silenced, off, paused or in maintenance.
 pub(crate) const WITHOUT_ALERTS: &str = "without alerts";

@@ -494,7 +494,7 @@ fn a_test_shows_what_the_service_answers_and_no_secret() {
             assert!(!done.stderr.contains("SECRET"), "{}", done.stderr);
         }
         let body = sink.deliveries.recv().unwrap();
-        assert!(body.contains("nothing is wrong"), "{body}");
+        assert!(body.contains("only a test"), "{body}");
     }
 }
 

@@ -406,7 +406,7 @@ fn the_menu_tests_alerts_and_invites_agents() {
         menu.send(answer);
         menu.stdout.line(said);
     }
-    assert!(sink.deliveries.recv().unwrap().contains("nothing is wrong"));
+    assert!(sink.deliveries.recv().unwrap().contains("only a test"));
     assert!(has_attic());
     // Nobody is asked through a pipe.
     menu.send("remove attic");

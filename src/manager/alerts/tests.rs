@@ -679,7 +679,7 @@ fn alerts_date_a_failure_of_the_name_server_as_the_report_does() {
     let told = world.finish();
     assert!(told[0].ends_with("since 13:47 UTC"), "{told:#?}");
     assert!(
-        told[1].ends_with("2 min without a name server; the problem began at 13:47 UTC"),
+        told[1].ends_with("name resolution works again after 2 min without a name server; the problem began at 13:47 UTC"),
         "{told:#?}"
     );
 }

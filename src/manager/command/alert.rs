@@ -140,7 +140,10 @@ fn test_notification(fleet: &Fleet, rule: &AlertRule, manager: Name) -> Notifica
     let at = clock::wall();
     let target = Subject::Target("test".parse().expect("\"test\" is a valid name"));
     let change = Change::new(target, Condition::Down.since(at), Condition::Fine.since(at));
-    let text = format!("alerts from {manager} reach {}; nothing is wrong", rule.name);
+    let text = format!(
+        "this is only a test, marked as urgent like a real outage; alerts from {manager} reach {}",
+        rule.name
+    );
     let events = vec![AlertEvent { url: fleet.page.link_to(""), ..AlertEvent::new(change, text) }];
     let id = format!("{:016x}", clock::random());
     Notification { id, at, alert: rule.name.clone(), manager, test: true, events, listed_max: None }

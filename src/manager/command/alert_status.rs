@@ -204,7 +204,9 @@ fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet, board: &Board) ->
         Rule::Unsteady => "it keeps failing, so only a longer outage is sent",
         Rule::OwnLine => "the manager's own line may be the cause",
         Rule::Reconnect => "the manager was not running, and agents get time to reconnect",
-        Rule::NewAddress => "nothing is urgent while the manager may have a new address",
+        Rule::NewAddress => {
+            "not urgent yet, because the manager's internet address may have changed"
+        }
     };
     text.to_string()
 }

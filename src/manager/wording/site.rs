@@ -20,6 +20,7 @@ use crate::model::config::BUILT_IN;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 use crate::model::symptom::{BySymptom, LineCondition, Symptom};
+use crate::model::wording::NAMES_RESOLVE_AGAIN;
 use crate::model::{Name, PathEvidence, Wall};
 
 /// Maximum number of targets listed by name when reporting which targets an agent can't check.
@@ -28,6 +29,8 @@ const LOST_MAX: usize = 20;
 const OVERDUE_AFTER: Duration = Duration::from_secs(20);
 /// A recovery states its total duration only if that differs from the downtime by more than this.
 const LENGTH_TOLERANCE: Duration = Duration::from_secs(5);
+/// Explains why a loss of contact is only a warning while the manager's dynamic DNS name may be out of date.
+const MAY_RECONNECT: &str = "if the manager's internet address has just changed, the site will reconnect by itself in a few minutes";
 
 /// The outages of a site that have the same culprit.
 pub(super) struct Cause {
@@ -78,11 +81,6 @@ impl SiteText<'_> {
     /// Returns the period that a recovery sums up.
     pub fn summed_span(&self) -> Span {
         summed_span(self.board, self.agent, self.change)
-    }
-
-    /// Returns whether the site works at the moment, although a series of its outages is announced.
-    pub fn is_between_outages(&self) -> bool {
-        self.live().uplink_down.is_none() && self.live().site.steadiness.keeps_failing()
     }
 
     /// If the change ends a failure of the name servers, returns a suffix with the report's length.
@@ -175,11 +173,10 @@ impl SiteText<'_> {
                 VisibleTrouble::Restricted(problem) => problem,
                 VisibleTrouble::Unaffected => "has a problem with other targets".to_string(),
             },
-            (Condition::Fine, Condition::Trouble) => {
-                let suffix =
-                    self.describe_lookups().unwrap_or_else(|| duration_suffix(change, names));
-                format!("works again{suffix}")
-            }
+            (Condition::Fine, Condition::Trouble) => match self.describe_lookups() {
+                Some(suffix) => format!("reports that {NAMES_RESOLVE_AGAIN}{suffix}"),
+                None => format!("works again{}", duration_suffix(change, names)),
+            },
             _ => return None,
         };
         let is_own = name.as_str() == BUILT_IN && !names.is_log();
@@ -270,7 +267,7 @@ impl SiteText<'_> {
         if is.condition == Condition::Away {
             details.extend(self.describe_other_sites(is.since));
             if self.live().may_await_dns(self.now) {
-                details.push("the manager may only have a new address".to_string());
+                details.push(MAY_RECONNECT.to_string());
             }
         }
         let site = &self.live().site;

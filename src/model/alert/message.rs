@@ -279,6 +279,9 @@ mod tests {
         let up = |name: &str| target(name, "up", "down", "");
         let down = |name: &str| target(name, "down", "up", "");
         let pi = agent("pi", "uplink down", "connected", "");
+        let resolves = |name: &str| {
+            agent(name, "connected", "trouble", "").replace("tells", "name resolution works again")
+        };
         let certificate = event("certificate", ("target", "web"), ("good", "certificate"), "");
         let many: Vec<String> = ["a", "b", "c", "d", "e", "f", "g"].map(down).into();
         for (events, expected) in [
@@ -295,6 +298,10 @@ mod tests {
                 "pi, shed: internet down",
             ),
             (vec![agent("pi", "connected", "trouble", "")], "pi works again"),
+            (
+                vec![resolves("north"), agent("pi", "connected", "trouble", ""), resolves("south")],
+                "north, south: name resolution works again; pi works again",
+            ),
             (
                 vec![event("agent", ("receiver", "mail"), ("trouble", "good"), "")],
                 "mail reaches nobody",

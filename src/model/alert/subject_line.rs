@@ -3,7 +3,7 @@
 use super::{AlertEvent, Condition, EventKind, Notification, Subject};
 use crate::base::text;
 use crate::base::units::format_spaced_length;
-use crate::model::wording::{Problem, STILL_POOR, STILL_UNSTABLE};
+use crate::model::wording::{NAMES_RESOLVE_AGAIN, Problem, STILL_POOR, STILL_UNSTABLE};
 use crate::model::{Wall, millis};
 
 /// Maximum number of names listed per state.
@@ -85,6 +85,9 @@ impl AlertEvent {
             (Condition::Flapping, _) if self.ends_site_outage() => "back, but unstable",
             (Condition::Flapping, _) => "unstable",
             (Condition::Partly, _) => "unreachable from some sites",
+            (Condition::Fine, Condition::Trouble) if self.text.contains(NAMES_RESOLVE_AGAIN) => {
+                NAMES_RESOLVE_AGAIN
+            }
             (Condition::Fine, Condition::Trouble) => "works again",
             (Condition::Fine, Condition::Flapping) => "up and stable again",
             (Condition::Fine, Condition::Down) if self.text.contains(STILL_UNSTABLE) => {
@@ -152,7 +155,9 @@ fn list_with_state(events: &[&AlertEvent]) -> String {
     }
 
     let first = events[0];
-    let has_colon = first.is.condition == Condition::Away || first.site_news().is_some();
+    let has_colon = first.is.condition == Condition::Away
+        || first.site_news().is_some()
+        || first.state_words() == NAMES_RESOLVE_AGAIN;
     let mut part = text::format_list(&names, NAMES_MAX);
     part += if has_colon { ": " } else { " " };
     part += first.state_words();

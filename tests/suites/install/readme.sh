@@ -28,7 +28,7 @@ check "the README's commands work" follow_readme
 check "the agent is connected when its up ends" is_connected
 check "the targets replace the example" not tcpmon-manager status ssh --check
 check "the fleet has the machine's time zone" grep Europe/Berlin /etc/tcpmon/fleet.json
-check "the test message has arrived" grep "nothing is wrong" /root/alerts
+check "the test message has arrived" grep "only a test" /root/alerts
 check "the page needs a login" not opens http://192.168.1.5:65430/
 check "the token opens it" opens http://192.168.1.5:65430/ "$(token)"
 check "the data belongs to the service" is_services
