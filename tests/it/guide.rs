@@ -1,7 +1,8 @@
 //! Verifies the guide and the READMEs by running every command in order with the real programs.
 //!
-//! Each host is mapped to a loopback address, so the documented ports can be used unchanged. JSON
-//! blocks are applied to the session's fleet file as the text describes.
+//! Each host is mapped to a loopback address of its own, so the documented ports can be used unchanged.
+//! JSON blocks are applied to the session's fleet file as the text describes. The guide's commands in
+//! sentences and tables are run too, unless they have a placeholder.
 #![cfg(target_os = "linux")]
 
 use std::collections::HashMap;
@@ -12,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tcpmon::base::json::{Kind, Value, parse, quote};
+use tcpmon::manager::COMMANDS;
 use tempfile::TempDir;
 
 use super::support::{Finished, Running, Sink, own_loopback, program, run};
@@ -27,6 +29,9 @@ const NOT_RUN: [&str; 7] = [
     "tcpmon-agent join --no-run",
 ];
 
+/// What looks like a command in the guide's prose, but only names one, or belongs to another setup.
+const NOT_INSTRUCTIONS: [&str; 2] = ["add -", "remove ssh"];
+
 /// The pages of the guide, in the order in which they are read.
 const GUIDE: [&str; 4] = [
     "docs/guide.md",
@@ -34,6 +39,10 @@ const GUIDE: [&str; 4] = [
     "docs/guide/operation.md",
     "docs/guide/troubleshooting.md",
 ];
+
+/// The names and addresses by which the documents refer to the manager's machine.
+const OWN_HOSTS: [&str; 5] =
+    ["127.0.0.1", "0.0.0.0", "192.168.1.5", "10.0.0.9", "home.example.org"];
 
 /// Commands that run until somebody ends them, and what each prints when it works.
 const LASTING: [(&str, &str); 7] = [
@@ -62,6 +71,8 @@ fn document(name: &str) -> String {
 struct Session {
     home: TempDir,
     host: Ipv4Addr,
+    /// The other hosts that have been named. A host's position decides its address.
+    other_hosts: Vec<String>,
     /// The running programs by name, each with its command. Starting one again ends the first.
     running: HashMap<String, (String, Running)>,
     /// The last one that `invite` printed.
@@ -75,7 +86,7 @@ impl Session {
         let home = tempfile::tempdir().unwrap();
         let bin = home.path().join("bin");
         fs::create_dir(&bin).unwrap();
-        for dir in ["var/lib/tcpmon-manager", "etc/default", "etc/tcpmon"] {
+        for dir in ["var/lib/tcpmon-manager", "var/lib/tcpmon-agent", "etc/default", "etc/tcpmon"] {
             fs::create_dir_all(home.path().join(dir)).unwrap();
         }
         for name in ["manager", "agent", "server"] {
@@ -89,17 +100,41 @@ impl Session {
 
         let host = own_loopback();
         let phone = Sink::start((host, 0).into(), Some("200 OK"), usize::MAX);
-        Session { home, host, running: HashMap::new(), invitation: String::new(), phone }
+        let mut session = Session {
+            home,
+            host,
+            other_hosts: Vec::new(),
+            running: HashMap::new(),
+            invitation: String::new(),
+            phone,
+        };
+        let nmap = session.harmless(&document("tests/suites/install/nmap.sh"));
+        executable(&bin.join("nmap"), &nmap);
+        executable(&bin.join("sudo"), "#!/bin/sh\nexec \"$@\"\n");
+        session
     }
 
     fn path(&self, name: &str) -> PathBuf {
         self.home.path().join(name)
     }
 
+    /// Returns the loopback address that stands for `host`.
+    fn address_of(&mut self, host: &str) -> String {
+        if OWN_HOSTS.contains(&host) {
+            return self.host.to_string();
+        }
+        let position =
+            self.other_hosts.iter().position(|known| known == host).unwrap_or_else(|| {
+                self.other_hosts.push(host.to_string());
+                self.other_hosts.len() - 1
+            });
+        // No test listens in this range.
+        format!("127.255.0.{}", position + 1)
+    }
+
     /// Replaces every host and network by loopback, and puts the system's files below home.
-    fn harmless(&self, text: &str) -> String {
+    fn harmless(&mut self, text: &str) -> String {
         let is_of_a_host = |c: char| c.is_ascii_alphanumeric() || ".-".contains(c);
-        let host = self.host.to_string();
         let mut harmless = String::new();
         let mut rest = text;
         while !rest.is_empty() {
@@ -109,10 +144,10 @@ impl Session {
             let has_prefix_length = after
                 .strip_prefix('/')
                 .is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
-            harmless += match () {
-                () if is_address && has_prefix_length => "127.0.0.0",
-                () if is_address || word.ends_with(".example.org") => &host,
-                () => word,
+            harmless += &match () {
+                () if is_address && has_prefix_length => "127.0.0.0".to_string(),
+                () if is_address || word.ends_with(".example.org") => self.address_of(word),
+                () => word.to_string(),
             };
             let between = after.find(is_of_a_host).unwrap_or(after.len());
             harmless += &after[..between];
@@ -122,7 +157,7 @@ impl Session {
         let phone = format!("http://{}", self.phone.addr);
         let harmless = services.iter().fold(harmless, |text, url| text.replace(url, &phone));
         let home = self.home.path().display();
-        let harmless = harmless.replace("tcpmon:…", &self.invitation).replace("sudo ", "");
+        let harmless = harmless.replace("tcpmon:…", &self.invitation);
         let harmless = harmless.replace("-C /", &format!("-C {home}/"));
         let harmless = harmless.replace("cd / ", &format!("cd {home} "));
         let harmless = harmless.replace("/etc/", &format!("{home}/etc/"));
@@ -257,18 +292,44 @@ fn merged(old: Value, new: Value) -> String {
     }
 }
 
+/// Returns the complete commands in `prose`, with the program's name where the text leaves it out.
+fn commands_in_prose(prose: &str) -> Vec<String> {
+    let mut commands = Vec::new();
+    for span in prose.split('`').skip(1).step_by(2) {
+        let Some((first, rest)) = span.split_once(' ') else { continue };
+        let mut words = rest.split(|c: char| !c.is_alphanumeric());
+        let has_placeholder = rest.contains('…')
+            || words.any(|word| word.len() > 2 && word.chars().all(char::is_uppercase));
+        if has_placeholder || NOT_INSTRUCTIONS.contains(&span) {
+            continue;
+        }
+        if COMMANDS.iter().any(|(program, _)| program.command() == first) {
+            commands.push(format!("tcpmon-manager {span}"));
+        } else if first == "echo" || span.trim_start_matches("sudo ").starts_with("tcpmon-manager ")
+        {
+            commands.push(span.to_string());
+        }
+    }
+    commands
+}
+
 /// Runs the commands of documents from beginning to end. Returns how many it ran.
-fn follow(names: &[&str]) -> usize {
-    let text: String = names.iter().map(|name| document(name)).collect();
-    let mut session = Session::new();
+fn follow(session: &mut Session, names: &[&str]) -> usize {
     let mut run = 0;
-    for block in text.split("\n```").skip(1).step_by(2) {
-        let (language, block) = block.split_once('\n').unwrap();
-        match language {
-            "json" => session.edit(block),
-            "sh" if block.ends_with("\ndone") => run += usize::from(session.command(block)),
-            "sh" => run += block.lines().filter(|line| session.command(line)).count(),
-            _ => {}
+    for name in names {
+        for (index, part) in document(name).split("\n```").enumerate() {
+            if index % 2 == 0 {
+                let commands = if GUIDE.contains(name) { commands_in_prose(part) } else { vec![] };
+                run += commands.iter().filter(|line| session.command(line)).count();
+                continue;
+            }
+            let (language, block) = part.split_once('\n').unwrap();
+            match language {
+                "json" => session.edit(block),
+                "sh" if block.ends_with("\ndone") => run += usize::from(session.command(block)),
+                "sh" => run += block.lines().filter(|line| session.command(line)).count(),
+                _ => {}
+            }
         }
     }
     run
@@ -276,7 +337,22 @@ fn follow(names: &[&str]) -> usize {
 
 #[test]
 fn every_command_of_the_guide_works() {
-    assert!(follow(&GUIDE) > 30);
+    let mut session = Session::new();
+    assert!(follow(&mut session, &GUIDE) > 90);
+    let router = run(&mut session.shell("tcpmon-manager set router"));
+    assert!(!router.code(0).stdout.contains("alerts"), "the scan has changed it: {router}");
+}
+
+#[test]
+fn the_recipe_for_a_token_in_the_help_makes_a_usable_file() {
+    let mut session = Session::new();
+    session.command("tcpmon-manager up till=192.168.1.10:445 --group bakery");
+    let help = run(&mut session.shell("tcpmon-manager set --help"));
+    let help = help.code(0).stdout.replace("\\\n", "");
+    let recipe = help.lines().map(str::trim).filter(|line| line.starts_with("sudo "));
+    assert_eq!(recipe.filter(|line| session.command(line)).count(), 2);
+    let valid = run(&mut session.shell("tcpmon-manager validate fleet.json"));
+    assert!(!valid.code(0).to_string().contains("token"), "{valid}");
 }
 
 #[test]
@@ -336,7 +412,6 @@ fn an_agent_is_installed_on_another_machine() {
     let archive = "mkdir -p target/remote tcpmon-1-$1 there && echo 'echo \"installs $*\"' >tcpmon-1-$1/install.sh
         chmod 755 tcpmon-1-$1/install.sh && tar -czf target/remote/tcpmon-1-$1.tar.gz tcpmon-1-$1 && echo \"builds $2\"";
     fs::write(scripts.join("dist.sh"), archive).unwrap();
-    executable(&session.path("bin/sudo"), "#!/bin/sh\nexec \"$@\"\n");
     // The other machine is a directory.
     let ssh =
         "#!/bin/sh\nmkdir -p $HOME/there && cd $HOME/there && shift $(($# - 1)) && sh -c \"$1\"\n";
@@ -413,7 +488,7 @@ fn make_says_which_rust_it_needs() {
 
 #[test]
 fn every_command_of_the_readme_works() {
-    assert!(follow(&["README.md"]) >= 2);
+    assert!(follow(&mut Session::new(), &["README.md"]) >= 2);
 }
 
 /// Appends the text of every file in `dir` and below to `text`.
@@ -430,7 +505,7 @@ fn sources(dir: &Path, text: &mut String) {
 
 #[test]
 fn every_command_of_the_integrations_readme_works() {
-    assert!(follow(&["docs/integrations/README.md"]) >= 1);
+    assert!(follow(&mut Session::new(), &["docs/integrations/README.md"]) >= 1);
 }
 
 #[test]

@@ -72,12 +72,12 @@ changes_nothing() {
 as_user() { su - pi -c "cd /opt/test/source && $1"; }
 # in_terminal LINE: likewise, in a terminal to which standard input is typed.
 in_terminal() { timeout 100 script -qec "su - pi -P -c '$1'" /dev/null; }
-# commands FILE [HEADING]: prints the shell commands of a document, or of one of its sections. Nothing is built, and the
-# alert services are local ones without TLS.
+# commands FILE [HEADING]: prints the shell commands of a document, or of one of its sections. Nothing is built, the
+# live view is left out, and the alert services are local ones without TLS.
 commands() {
     awk -v heading="${2-}" '/^```/ { is_code = !is_code; is_shell = /sh$/; next }
         !is_code && /^#/ { sub(/^#* /, ""); section = $0 }
-        is_shell && (heading == "" || section == heading) && !/^(docker|podman) /' "/opt/test/source/$1" |
+        is_shell && (heading == "" || section == heading) && !/^(docker|podman|tcpmon-manager watch) /' "/opt/test/source/$1" |
         sed 's/^make build && //; s|https://ntfy.sh/my-|http://ntfy.sh/s3cret-|; s|https://hc-ping.com/my-|http://hc-ping.com/s3cret-|'
 }
 # follow: runs the commands on standard input as a reader would, and keeps the last invitation in /root/invitation.

@@ -2,6 +2,7 @@
 # Continues after readme.sh and a reboot: waits for a real alert, follows the guide, and makes a backup.
 . /opt/test/common.sh
 set_up_home
+install /opt/test/nmap.sh /usr/local/bin/nmap
 
 check "after a reboot, the manager runs" within tcpmon-manager status --check
 check "the agent connects again" within is_connected
