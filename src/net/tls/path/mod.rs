@@ -102,7 +102,16 @@ impl<'a> Chain<'a> {
             None
         };
         let issuer = truncate(&self.leaf().issuer_text(), ISSUER_LEN_MAX).to_string();
-        Certificate { until, from: Some(from), issuer, flaw, trust: Some(trust), redirect: None }
+        let from = self.lifetime_start(path);
+        Certificate { until, from, issuer, flaw, trust: Some(trust), redirect: None }
+    }
+
+    /// Returns the start of the certificate that ends `path` by expiring first. If several expire
+    /// together, the oldest counts, because some CAs cut a certificate short at their own end.
+    fn lifetime_start(&self, path: CertPath) -> Option<Wall> {
+        let sent = self.0.iter().map(|certificate| [certificate.from, certificate.until]);
+        let expiring = sent.chain([path.authority]).filter(|[_, until]| *until == path.until);
+        expiring.map(|[from, _]| from).min()
     }
 }
 

@@ -96,6 +96,29 @@ fn an_authority_that_has_expired_is_no_flaw_of_the_certificate() {
 }
 
 #[test]
+fn the_lifetime_is_that_of_the_certificate_that_expires_first() {
+    let message = message(&named("www middle"));
+    let day = |number: u64| Wall(1_800_000_000_000 + number * 86_400_000);
+    for (what, leaf, intermediate, root, lifetime, flaw) in [
+        ("the usual chain", [90, 180], [0, 900], [0, 999], [90, 180], None),
+        ("an old intermediate", [99, 189], [0, 105], [0, 999], [0, 105], None),
+        ("a new intermediate", [20, 110], [99, 900], [0, 999], [20, 110], None),
+        ("cut to the intermediate", [99, 105], [10, 105], [0, 999], [10, 105], None),
+        ("cut to the root", [99, 105], [50, 105], [0, 105], [0, 105], None),
+        ("an early leaf", [101, 191], [0, 105], [0, 999], [0, 105], Some(Flaw::NotYet)),
+    ] {
+        let mut chain = Chain::read(&message, false).unwrap();
+        for (certificate, days) in chain.0.iter_mut().zip([leaf, intermediate]) {
+            [certificate.from, certificate.until] = days.map(day);
+        }
+        let path = CertPath { authority: root.map(day), ..chain.path(&named("root")) };
+        let summary = chain.summary("", day(100), path);
+        let found = [summary.from.unwrap(), summary.until];
+        assert_eq!((found, summary.flaw), (lifetime.map(day), flaw), "{what}");
+    }
+}
+
+#[test]
 fn a_changed_certificate_is_never_trusted() {
     let (known, genuine) = (named("root"), named("www middle direct inside bounded"));
     let signed = |whole: &[u8]| X509::read(whole).map(|certificate| certificate.signed.to_vec());
