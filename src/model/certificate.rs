@@ -38,8 +38,8 @@ impl Tls {
 pub struct Certificate {
     /// The earliest expiry time (`notAfter`) among the certificates on the path to a CA.
     pub until: Wall,
-    /// The latest start time (`notBefore`) among the certificates on the path to a CA. Older agents
-    /// do not report it.
+    /// The earliest start time (`notBefore`) among the certificates that expire then. Older agents
+    /// report the latest start on the whole path, or nothing.
     pub from: Option<Wall>,
     pub issuer: String,
     pub flaw: Option<Flaw>,
@@ -54,11 +54,12 @@ object_fields!(Certificate: until, from, issuer <= TEXT_LEN_MAX, flaw, trust, re
 impl Certificate {
     /// Returns how long before its expiry the first warning is due, unless `cert_days` is set.
     ///
-    /// This is at most a quarter of the certificate's lifetime. ACME clients renew when a third is
-    /// left, so a short-lived certificate causes a warning only if its renewal is overdue.
+    /// This is at most a fifth of the certificate's lifetime. Most ACME clients renew when a third is
+    /// left, but Traefik and Cloudflare wait until little more than a fifth is. A short-lived
+    /// certificate therefore causes a warning only if its renewal is overdue.
     pub(crate) fn default_warning_lead(&self) -> Duration {
         let lead = Duration::from_secs(86_400) * CERT_DAYS_DEFAULT;
-        self.from.map_or(lead, |from| lead.min(self.until.since(from) / 4))
+        self.from.map_or(lead, |from| lead.min(self.until.since(from) / 5))
     }
 
     /// Returns whether this certificate needs attention more urgently than `other`. Invalid ones

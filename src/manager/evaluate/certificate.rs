@@ -113,10 +113,11 @@ mod tests {
     }
 
     #[test]
-    fn short_certificates_are_announced_when_a_quarter_of_their_life_is_left() {
+    fn short_certificates_are_announced_when_a_fifth_of_their_life_is_left() {
         for (life_hours, cert_days, hours) in [
-            (24, None, 6),
-            (168, None, 42),
+            (160, None, 32),
+            (30 * 24, None, 6 * 24),
+            (45 * 24, None, 9 * 24),
             (2160, None, 336),
             (24, Some(14), 336),
             (24, Some(0), 0),
@@ -130,6 +131,19 @@ mod tests {
             let expected = Some(until.before(hour * hours)).filter(|_| hours > 0);
             assert_eq!(first, expected, "{life_hours} {cert_days:?}");
             assert_eq!(latest_warning(&certificate, cert_days, long_ago), None);
+        }
+    }
+
+    #[test]
+    fn a_renewal_on_time_causes_no_warning_but_an_overdue_one_does() {
+        let until = Wall(1_800_000_000_000);
+        // These are the schedules of Traefik and Cloudflare.
+        for (life_days, renewed_with_days) in [(90, 30), (45, 10), (30, 7), (14, 3)] {
+            let certificate =
+                Certificate { from: Some(until.before(DAY * life_days)), ..good(until) };
+            let is_warned =
+                |days: u32| latest_warning(&certificate, None, until.before(DAY * days)).is_some();
+            assert!(!is_warned(renewed_with_days) && is_warned(2), "{life_days}");
         }
     }
 
