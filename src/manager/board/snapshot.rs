@@ -620,7 +620,7 @@ fn row_status(
         flapping: timeline.flapping(now).is_some(),
         wrong_answers: row
             .wrong_answers(now)
-            .map(|it| with_cause(&it.describe_share(now), &it.error)),
+            .map(|it| with_cause(&it.describe_share(now), &it.failure.text)),
         at: last.map(|last| last.at),
         us: last.filter(|_| !row.target.kind.is_heartbeat()).map(|last| last.us),
         why: row.failure(),

@@ -6,7 +6,7 @@ use crate::manager::board::{Board, LiveRow, Names};
 use crate::manager::evaluate::layout::TargetNo;
 use crate::model::alert::Condition;
 use crate::model::wording::Reason;
-use crate::model::{FailureKind, Wall};
+use crate::model::{Failure, Wall};
 
 /// Returns the warning about `target`, which the reader calls `name`, or `None` if it gives no wrong answers.
 pub(super) fn describe_wrong_answers(
@@ -23,11 +23,8 @@ pub(super) fn describe_wrong_answers(
         .filter_map(|row| Some((names.audience.has_agent(&row.agent), row.wrong_answers(now)?)));
     let (is_readable, episode) =
         episodes.max_by_key(|(is_readable, it)| (*is_readable, it.seen_at))?;
-    let error: &str = if is_readable {
-        &episode.error
-    } else {
-        &Reason::without_details(FailureKind::Mismatch, &episode.error).text
-    };
+    let Failure { why, text } = &episode.failure;
+    let error = if is_readable { text } else { &Reason::without_details(*why, text).text };
     let word = names.word(Condition::Flapping);
     let observers = describe_viewpoints(board, target, &rows, names);
     Some(with_cause(&format!("{name} {word}{observers}: {}", episode.describe_share(now)), error))

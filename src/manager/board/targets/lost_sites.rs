@@ -239,6 +239,7 @@ impl LostSite {
         for OwnOutage { span, downtime, is_regained } in outages {
             // One failed probe doesn't show that the target answered others at the same time.
             let counts = downtime.length() > rows[row].target.interval * 3 / 2
+                && !rows.is_bad_luck(row, span)
                 && !is_revealed(before_edit, span)
                 && !self.ended_muted(round, row, span)
                 && now.since(span.until) < REMEMBERED_FOR;
@@ -265,7 +266,9 @@ impl LostSite {
             self.steadiness.close_notice_if_quiet(now);
             self.hold = self.steadiness.hold(None, now);
         } else if is_failing {
-            let from = ongoing.map(|outage| outage.downtime.from);
+            let from = ongoing
+                .filter(|outage| !rows.is_bad_luck(row, Span { until: now, ..outage.span }))
+                .map(|outage| outage.downtime.from);
             if self.lost_since().is_none() {
                 let facts = new_loss(evidence, row, from, site_row.has_lost_dependency());
                 self.hold = hold_loss(&facts, &self.steadiness, now);
