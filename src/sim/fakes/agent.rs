@@ -45,6 +45,8 @@ pub struct SimAgent {
 
 /// A probe's duration and, if it fails, the reason.
 pub type Finding = (Duration, Option<FailureKind>);
+/// A [`Finding`], and how long connecting took if the result records that.
+pub(crate) type TimedFinding = (Finding, Option<Duration>);
 
 impl SimAgent {
     /// Starts an agent on the data in `dir`, with the given spool limit.
@@ -168,6 +170,20 @@ impl SimAgent {
     pub(crate) fn step_with_pings(
         &mut self,
         mut probe: impl FnMut(&Target) -> Finding,
+        ping: impl FnMut(&HopPing) -> HopReply,
+    ) -> Vec<Sample> {
+        let times_connects = self.times_connects;
+        let timed_probe = |target: &Target| {
+            let (takes, why) = probe(target);
+            ((takes, why), (times_connects && why.is_none()).then_some(takes))
+        };
+        self.step_with_connect_times(timed_probe, ping)
+    }
+
+    /// Like [`SimAgent::step_with_pings`], for probes that may fail after they have connected.
+    pub(crate) fn step_with_connect_times(
+        &mut self,
+        mut probe: impl FnMut(&Target) -> TimedFinding,
         mut ping: impl FnMut(&HopPing) -> HopReply,
     ) -> Vec<Sample> {
         let now = clock::mono();
@@ -184,7 +200,7 @@ impl SimAgent {
                 self.agent.prober.skip_for_lack_of_resources(&job);
                 continue;
             }
-            let (takes, why) = probe(&job.target);
+            let ((takes, why), connect) = probe(&job.target);
             if job.target.kind.is_heartbeat() {
                 self.unrecorded.push(self.agent.prober.poll_heartbeat(&job));
                 recorded.extend(self.take_recorded());
@@ -192,9 +208,7 @@ impl SimAgent {
             }
             let late = job.started.since(job.due);
             let mut sample = sample(&job.target.name, takes, why, late);
-            if self.times_connects && sample.ok() {
-                sample.phases.connect = Some(sample.us);
-            }
+            sample.phases.connect = connect.map(micros);
             if job.target.address.literal().is_none() && !sample.is_unknown() {
                 sample.addr = Some(Box::new(resolve(&job.target)));
             }

@@ -57,7 +57,7 @@ pub struct Site<'w> {
     now: Mono,
     /// The number of edits of the fleet file so far.
     edition: u64,
-    /// The agent of the site, and then the witness if there is one.
+    /// The agent of the site, and then the witnesses.
     stations: Vec<Station<'w>>,
     manager: Host<SimManager>,
     alerts: Vec<(Mono, AlertEvent)>,
@@ -88,7 +88,7 @@ impl<'w> Site<'w> {
         files::ensure_dir(fleet_path(0).parent().unwrap()).unwrap();
         write_fleet(world, 0);
         let mut stations = vec![Station::new(world, "site")];
-        stations.extend(world.has_witness.then(|| Station::new(world, "witness")));
+        stations.extend(world.witnesses().iter().map(|name| Station::new(world, name)));
         Site {
             world,
             dice: SeededRng::new(!seed),
@@ -219,7 +219,7 @@ impl<'w> Station<'w> {
     fn new(world: &'w World, name: &str) -> Station<'w> {
         Station {
             world,
-            is_witness: name == "witness",
+            is_witness: name != "site",
             has_power: false,
             agent: Host::new(name),
             agent_side: None,
@@ -277,7 +277,7 @@ impl<'w> Station<'w> {
         } else if self.agent.program.is_none() {
             self.agent.enter();
             let agent = SimAgent::start(&self.agent.dir, &self.agent.name, SPOOL_BYTES);
-            self.agent.program.insert(agent.unwrap()).times_connects = true;
+            self.agent.program = Some(agent.unwrap());
             self.dial_at = now;
             self.failed_dials = 0;
         }
@@ -287,18 +287,18 @@ impl<'w> Station<'w> {
         let Station { world, is_witness, .. } = *self;
         self.agent.enter();
         let Some(agent) = &mut self.agent.program else { return };
-        agent.step_with_pings(
+        agent.step_with_connect_times(
             |target| {
                 let Server { object, port, .. } = *server_of(world, target);
-                let (took, failure) = if is_witness {
-                    world.connect_from_elsewhere(object, now)
+                let ((took, failure), connect) = if is_witness {
+                    world.probe_from_elsewhere(object, now)
                 } else {
-                    tell(is_loud, &target.name, world.connect(object, port, now))
+                    tell(is_loud, &target.name, world.probe(object, port, now))
                 };
                 if failure.is_some() {
                     self.failed_probes.push((now, target.name.clone()));
                 }
-                (took, failure)
+                ((took, failure), connect)
             },
             |ping| {
                 if is_witness {
@@ -403,7 +403,9 @@ impl<'w> Station<'w> {
         host.enter();
         let link = manager.begin(&self.agent.name, &hello).unwrap();
         if let Some(ip) = peer {
-            let network = u8::from(self.is_witness);
+            let mut witnesses = self.world.witnesses().iter();
+            let index = witnesses.position(|name| *name == self.agent.name.as_str());
+            let network = index.map_or(0, |index| 1 + index as u8);
             link.set_origin(IpAddr::from([100, 64 + network, 0, 2]), ip);
         }
         self.agent_side = Some(Side { session, heard_at: now });
@@ -421,19 +423,22 @@ impl<'w> Station<'w> {
 /// Writes the fleet file. Its editions differ only in the note on the status page.
 fn write_fleet(world: &World, edition: u64) {
     let Additions { fleet_keys, receivers, target_keys } = &world.additions;
+    let mut witness_names = String::new();
+    let mut witnesses = String::new();
+    for (name, port) in world.witnesses().iter().zip(1001..) {
+        witness_names += &format!(r#","{name}""#);
+        witnesses += &format!(r#",{{"name":"{name}","address":"127.0.0.1:{port}"}}"#);
+    }
     let mut targets = Vec::new();
     for Server { name, ip, port, object } in &world.servers {
-        let is_shared = world.has_witness && matches!(object, Object::Hoster(_));
-        let witness = if is_shared { r#","witness""# } else { "" };
+        let others = if matches!(object, Object::Hoster(_)) { &witness_names } else { "" };
         let keys = target_keys.get(name).unwrap_or(&"");
         targets.push(format!(
-            r#"{{"name":"{name}","address":"{ip}:{port}","agents":["site"{witness}]{keys}}}"#
+            r#"{{"name":"{name}","address":"{ip}:{port}","agents":["site"{others}]{keys}}}"#
         ));
     }
-    let witness =
-        if world.has_witness { r#",{"name":"witness","address":"127.0.0.1:1001"}"# } else { "" };
     let fleet = format!(
-        r#"{{"page":{{"note":"{edition}"}},"agents":[{{"name":"site","address":"127.0.0.1:1000","main_line":["{MAIN_LINE}"]}}{witness}],"alerts":[{{"name":"log","run":["/log"]}}{receivers}],"defaults":{{"interval":"{}s","timeout":"{}s"}},"targets":[{}]{fleet_keys}}}"#,
+        r#"{{"page":{{"note":"{edition}"}},"agents":[{{"name":"site","address":"127.0.0.1:1000","main_line":["{MAIN_LINE}"]}}{witnesses}],"alerts":[{{"name":"log","run":["/log"]}}{receivers}],"defaults":{{"interval":"{}s","timeout":"{}s"}},"targets":[{}]{fleet_keys}}}"#,
         world.interval_s,
         world.timeout().as_secs(),
         targets.join(",")

@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::check::EDGE;
-use crate::agent::simulated::Finding;
+use crate::agent::simulated::{Finding, TimedFinding};
 use crate::base::sort::CompactSort;
 use crate::model::line::LossPlace;
 use crate::model::{FailureKind, Mono};
@@ -31,7 +31,7 @@ const TUNNEL_SURVIVES: Duration = Duration::from_secs(30);
 const ROUND_TRIP: Duration = Duration::from_millis(20);
 const PROVIDER_V6: [u16; 8] = [0x2001, 0xdb8, 0xf, 0, 0, 0, 0, 1];
 const GATEWAY_V6: [u16; 8] = [0x2001, 0xdb8, 1, 0, 0, 0, 0, 1];
-/// When the line is lossy or slow, if it is at all.
+/// When the line is lossy or slow by default, if it is at all.
 const IMPAIRED: Range<Mono> = second(60)..second(400);
 
 /// Something that can fail. The variants up to `Provider` are ordered by distance from the agent.
@@ -128,11 +128,15 @@ pub struct World {
     pub wrong_answers: BTreeMap<Object, u64>,
     /// The time from which all of those answers are wrong.
     pub all_wrong_from: Option<Mono>,
+    /// How those requests fail once they have connected, if they get no error page.
+    pub breakage: Option<FailureKind>,
     pub hosters: u8,
     pub interval_s: u64,
     pub manager: ManagerAt,
     /// Whether an agent at another place, whose line never fails, probes the hosters too.
     pub has_witness: bool,
+    /// Whether a third agent does so too.
+    pub has_second_witness: bool,
     /// Whether the router reports "unreachable" while the line is down, rather than nothing.
     router_rejects: bool,
     /// The number of routers with private addresses between the gateway and the line.
@@ -142,9 +146,12 @@ pub struct World {
     router_replies_at: Cell<Mono>,
     /// How long the VPN takes to reconnect after a cut.
     tunnel_delay: Duration,
-    /// The packet loss during [`IMPAIRED`].
+    pub impaired: Range<Mono>,
+    /// The packet loss while the line is `impaired`.
     pub loss: Option<Loss>,
-    /// Whether round trips across the line take 2 to 4 seconds during [`IMPAIRED`].
+    /// Whether probes send a request across the line after connecting, which that loss can stall.
+    pub sends_requests: bool,
+    /// Whether round trips across the line take 2 to 4 seconds while it is `impaired`.
     pub is_slow: bool,
     /// When the router uses its backup line.
     pub backup: Option<Range<Mono>>,
@@ -250,16 +257,20 @@ impl World {
             additions: Additions::default(),
             wrong_answers: BTreeMap::new(),
             all_wrong_from: None,
+            breakage: None,
             hosters,
             interval_s: *dice.one_of(&[5, 10, 10, 15]),
             manager,
             has_witness: manager != Home && hosters > 0 && dice.once_in(2),
+            has_second_witness: false,
             router_rejects: dice.once_in(3),
             inner_routers: *dice.one_of(&[0, 0, 1]),
             router_limit: Duration::from_secs(*dice.one_of(&[0, 0, 1, 3])),
             router_replies_at: Cell::default(),
             tunnel_delay: Duration::from_secs(dice.below(90)),
+            impaired: IMPAIRED,
             loss,
+            sends_requests: false,
             is_slow,
             // The agent follows the provider's router in one family, and `main_line` lists IPv4.
             backup: (dice.once_in(4) && manager != Ipv6 && (hosters > 0 || is_public))
@@ -351,6 +362,15 @@ impl World {
         }
     }
 
+    /// Returns the names of the agents at other places.
+    pub fn witnesses(&self) -> &'static [&'static str] {
+        match (self.has_witness, self.has_second_witness) {
+            (false, _) => &[],
+            (true, false) => &["witness"],
+            (true, true) => &["witness", "second-witness"],
+        }
+    }
+
     pub fn is_manager_public(&self) -> bool {
         matches!(self.manager, ManagerAt::Ipv4 | ManagerAt::Ipv6)
     }
@@ -434,7 +454,7 @@ impl World {
         } else {
             (self.hosters == 0).then_some(LossPlace::ManagerPath)
         };
-        Some((IMPAIRED.start, place))
+        Some((self.impaired.start, place))
     }
 
     fn roll(&self, below: u64) -> u64 {
@@ -445,7 +465,7 @@ impl World {
 
     /// Returns whether a packet that is sent at `at` and gets as far as `hop` is lost, or its reply.
     fn loses_packet(&self, hop: Hop, at: Mono) -> bool {
-        let loss = self.loss.filter(|loss| loss.hop <= hop && IMPAIRED.contains(&at));
+        let loss = self.loss.filter(|loss| loss.hop <= hop && self.impaired.contains(&at));
         let is_lost = loss.is_some_and(|loss| self.roll(100) < loss.percent);
         if loss.is_some() && hop == Hop::Core {
             let (sent, lost) = self.exposed.get();
@@ -457,7 +477,7 @@ impl World {
 
     /// Returns the round-trip time across the line for a packet that is sent at `at`.
     fn round_trip(&self, at: Mono) -> Duration {
-        let is_slow = self.is_slow && IMPAIRED.contains(&at);
+        let is_slow = self.is_slow && self.impaired.contains(&at);
         if is_slow { Duration::from_millis(2000 + self.roll(2000)) } else { ROUND_TRIP }
     }
 
@@ -490,9 +510,38 @@ impl World {
         Duration::from_secs(waited_s)
     }
 
+    /// Returns the outcome of the site's probe of `port` of `object` that starts now.
+    pub fn probe(&self, object: Object, port: u16, now: Mono) -> TimedFinding {
+        let (took, failure) = self.connect(object, port, now);
+        // There is time to send a request three times.
+        if self.sends_requests
+            && failure.is_none()
+            && (0..3).all(|_| self.loses_packet(Hop::Core, now))
+        {
+            return ((self.timeout(), Some(FailureKind::Timeout)), Some(took));
+        }
+        self.finish_probe((took, failure))
+    }
+
+    /// Adds the connect time to the outcome of a connection, and applies the `breakage` to a wrong answer.
+    fn finish_probe(&self, (took, failure): Finding) -> TimedFinding {
+        match self.breakage.filter(|_| failure == Some(FailureKind::Mismatch)) {
+            Some(FailureKind::Timeout) => ((self.timeout(), self.breakage), Some(took)),
+            Some(_) => ((took, self.breakage), Some(took)),
+            None => ((took, failure), failure.is_none().then_some(took)),
+        }
+    }
+
+    /// Returns the failure, if any, of a request to one of the servers with `wrong_answers`.
+    fn roll_answer(&self, server: Object, sent: Mono) -> Option<FailureKind> {
+        let is_wrong = self.all_wrong_from.is_some_and(|from| from <= sent)
+            || self.roll(100) < self.wrong_answers[&server];
+        is_wrong.then_some(FailureKind::Mismatch)
+    }
+
     /// Returns the outcome of a connection to `port` of `object` that starts now. A lost SYN is sent
     /// once more.
-    pub fn connect(&self, object: Object, port: u16, now: Mono) -> Finding {
+    fn connect(&self, object: Object, port: u16, now: Mono) -> Finding {
         let crosses_line = Object::Line.cuts_off(object);
         for delay in [Duration::ZERO, Duration::from_secs(1)] {
             let sent = now.after(delay);
@@ -507,9 +556,7 @@ impl World {
                 Some(Object::Portal) if port == 443 => Some(FailureKind::Mismatch),
                 Some(Object::Manager) => Some(FailureKind::Refused),
                 Some(device) if self.wrong_answers.contains_key(&device) => {
-                    let is_wrong = self.all_wrong_from.is_some_and(|from| from <= sent)
-                        || self.roll(100) < self.wrong_answers[&device];
-                    is_wrong.then_some(FailureKind::Mismatch)
+                    self.roll_answer(device, sent)
                 }
                 Some(_) => continue,
             };
@@ -521,13 +568,15 @@ impl World {
         (self.timeout(), Some(FailureKind::Timeout))
     }
 
-    /// Returns the outcome of the witness's connection to a server.
-    pub fn connect_from_elsewhere(&self, server: Object, now: Mono) -> Finding {
-        if self.is_down(server, now) {
-            (self.timeout(), Some(FailureKind::Timeout))
-        } else {
+    /// Returns the outcome of a witness's probe of a server.
+    pub fn probe_from_elsewhere(&self, server: Object, now: Mono) -> TimedFinding {
+        self.finish_probe(if !self.is_down(server, now) {
             (ROUND_TRIP, None)
-        }
+        } else if self.wrong_answers.contains_key(&server) {
+            (ROUND_TRIP, self.roll_answer(server, now))
+        } else {
+            (self.timeout(), Some(FailureKind::Timeout))
+        })
     }
 
     /// Returns the outcome of the witness's ping or test connection.
