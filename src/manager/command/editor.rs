@@ -1,5 +1,6 @@
 //! Saves an edit to the fleet file, and waits until the manager that uses the file has applied it.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -121,8 +122,12 @@ impl FleetEditor<'_> {
         mut change: impl FnMut(&mut Fleet) -> Result<T>,
     ) -> Result<Edited<T>> {
         let data = self.data.as_deref();
+        let mut warnings = BTreeMap::new();
         let (output, revision) = fleet_file::revise(&self.path, data, self.key_rule, |fleet| {
+            let known = fleet.dependency_warnings();
             let output = change(fleet)?;
+            warnings = fleet.dependency_warnings();
+            warnings.retain(|dependency, _| !known.contains_key(dependency));
             if let Caller::Menu { zone, .. } = &self.caller {
                 set_zone_of_new_file(fleet, &self.path, zone.as_ref());
             }
@@ -139,6 +144,9 @@ impl FleetEditor<'_> {
         };
         let Err(error) = loaded else {
             data.map(fleet_file::discard_previous).transpose()?;
+            for warning in warnings.values() {
+                fleet_file::print_notice(&format!("warning: {warning}"));
+            }
             return Ok(Edited { output, is_changed: true, previous: revision.before });
         };
         if error.kind() != ErrorKind::Unresponsive && revision.undo(&self.path)? {

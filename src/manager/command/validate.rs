@@ -129,6 +129,7 @@ pub(super) fn content_warnings(
     let mut warnings = Vec::from_iter(fleet.unprobed_warning());
     warnings.extend(name_warnings(fleet));
     warnings.extend(fleet.anchor_warnings());
+    warnings.extend(fleet.dependency_warnings().into_values());
     warnings.extend(fleet.cron_zone_warnings());
     warnings.extend(fleet.window_zone_warnings());
     warnings.extend(scheme_warnings(bytes, fleet));

@@ -29,6 +29,7 @@ mod assignment;
 mod catalogue;
 mod check_summary;
 mod credentials;
+mod dependencies;
 mod diff;
 pub(crate) mod edit;
 mod groups;
