@@ -351,7 +351,24 @@ fn may_be_unreported(world: &World, server: &Server, at: Mono) -> bool {
     if world.obstacle(server.object, at).is_some_and(|object| object <= Object::Line) {
         return false;
     }
-    is_recovering(world, at) || !is_visible_for_long(world, server, at)
+    is_recovering(world, at)
+        || !is_visible_for_long(world, server, at)
+        || returns_after_blockade(world, server, at)
+}
+
+/// Returns whether the public `server` is failing at `at` only as it would if it took its two minutes to return
+/// after a blockade of the site.
+fn returns_after_blockade(world: &World, server: &Server, at: Mono) -> bool {
+    let mut faults = world.faults.iter();
+    let own = faults.find(|it| it.object == server.object && (it.from..it.until).contains(&at));
+    let Some(own) = own.filter(|it| matches!(it.object, Object::Hoster(_))) else { return false };
+    world.faults.iter().any(|blockade| {
+        matches!(
+            blockade.object,
+            Object::Ipv4 | Object::Portal | Object::Provider | Object::Firewall
+        ) && (own.from..=at).contains(&blockade.until)
+            && own.until <= blockade.until.after(STARTS_WITHIN + EDGE)
+    })
 }
 
 /// Returns whether a fault of the site has ended so recently that no failure needs to have counted

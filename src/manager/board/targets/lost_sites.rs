@@ -274,7 +274,8 @@ impl LostSite {
                 self.hold = hold_loss(&facts, &self.steadiness, now);
             }
             let results = latest_results(&[&rows[row]], Condition::Down);
-            self.hold = self.hold.or_else(|| results?.hold(self.muted_until, now));
+            let excused_until = self.muted_until.max(rows.timelines().grace_end(row));
+            self.hold = self.hold.or_else(|| results?.hold(excused_until, now));
             let is_held = self.hold.is_some() || evidence.agent_of(row).muted.is_some();
             if let Some(from) = from.filter(|_| !is_held) {
                 self.steadiness.announce(from, now);

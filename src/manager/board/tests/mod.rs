@@ -431,6 +431,7 @@ fn failures_seen_while_the_uplink_is_down_do_not_count() {
         "db up from b (1 of 2) after 30s",
     ];
     assert_eq!(play.announced(), back);
+    assert!(play.row(191, "a", "db").is_excused);
     play.rows(200, "a", "x+");
     assert_eq!(play.announced(), ["db down from a (1 of 2): connect: timed out"]);
 }

@@ -158,6 +158,16 @@ fn a_server_is_excused_for_as_long_as_its_tunnel() {
 }
 
 #[test]
+fn a_site_has_only_lost_a_tunnel_that_fails_a_probe_after_its_grace() {
+    for (until, expected) in [(1625, &[][..]), (1800, &["hub"])] {
+        let script =
+            format!("north tunnelled 0-2/2, north cut 600-1510, hub@north down 600-{until}");
+        let estate = Estate::play(&fleet(60), &script);
+        assert_eq!(named_targets(&estate), expected, "{}", estate.transcript);
+    }
+}
+
+#[test]
 fn a_new_excuse_at_one_site_has_the_dependants_evaluated() {
     let play = Play::new(&["a", "b", "c"], &["erp", "gateway", "hub"], MAJORITY);
     let mut play = play.anchored("a", &["gateway"]).depends("erp", &["hub"]);
