@@ -168,7 +168,12 @@ impl Field for Span {
 }
 
 impl Span {
-    pub const ALL: Span = Span { from: Wall(0), until: Wall(u64::MAX) };
+    pub const ALL: Span = Span { from: Wall(0), until: Wall::ONGOING };
+
+    /// Returns whether the span has no end, which either [`Wall::LAST`] or [`Wall::ONGOING`] may stand for.
+    pub(crate) fn is_ongoing(self) -> bool {
+        self.until >= Wall::LAST
+    }
 
     /// Returns the shortest span that contains both.
     pub(crate) fn hull(self, other: Span) -> Span {

@@ -132,7 +132,7 @@ impl World {
 fn a_resolver_causes_no_outage_and_hides_none() {
     for seed in 1..=setting("TCPMON_SEEDS", scaled(200, 10_000)) {
         let mut dice = SeededRng::new(seed);
-        let window = Span { from: Wall(0), until: Wall(u64::MAX) };
+        let window = Span { from: Wall(0), until: Wall::ONGOING };
         let rules = Rules { interval: INTERVAL, ..Rules::default() };
         let mut row = RowTimeline::new(window, rules.into(), None);
         let mut world = World {

@@ -33,8 +33,12 @@ pub(crate) use url_reference::JoinError;
 pub struct Wall(pub u64);
 
 impl Wall {
-    /// The latest valid time: the end of the year 9999, because timestamps have four-digit years.
+    /// The latest valid time: the end of the year 9999, because timestamps have four-digit years. It can be
+    /// stored and sent, so saved state uses it for "has no end".
     pub const LAST: Wall = Wall(253_402_300_799_999);
+    /// The end of a period of a timeline that has not ended. It is later than any valid time, and stays so when
+    /// a duration is added. Ask `Span::is_ongoing` instead of comparing with either constant.
+    pub(crate) const ONGOING: Wall = Wall(u64::MAX);
 
     pub fn after(self, d: Duration) -> Wall {
         Wall(self.0.saturating_add(millis(d)))

@@ -285,7 +285,7 @@ mod tests {
     const VPN: &str = "10.50.0.10";
 
     fn at(second: u64) -> Wall {
-        if second == NEVER { Span::ALL.until } else { Wall(second * 1000) }
+        if second == NEVER { Wall::ONGOING } else { Wall(second * 1000) }
     }
 
     /// Returns whether an outage of a target that is probed every ten seconds is excused at second

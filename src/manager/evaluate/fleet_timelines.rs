@@ -185,7 +185,7 @@ impl FleetTimelines {
     /// Returns when the agent's uplink went down, or `None` if it is not down now.
     pub fn uplink_down(&self, agent: AgentNo) -> Option<Wall> {
         let last = self.uplinks[agent].last()?;
-        if last.span.until == Wall(u64::MAX) { Some(last.span.from) } else { None }
+        if last.span.is_ongoing() { Some(last.span.from) } else { None }
     }
 
     /// Stores in `context` the periods in which `agent` had anchors, and the periods in which all
@@ -444,8 +444,8 @@ fn combine_with(
     if let Some(first) = times.iter().min().copied() {
         times.extend(rule_changes.into_iter().filter(|at| *at > first));
     }
-    // Drop `Wall(u64::MAX)`, which is not a real time but marks a period that has not ended.
-    times.retain(|at| *at < Wall(u64::MAX));
+    // Drop `Wall::ONGOING`, which is not a real time but marks a period that has not ended.
+    times.retain(|at| *at < Wall::ONGOING);
     times.sort_unstable();
     times.dedup();
 

@@ -155,7 +155,7 @@ impl FleetLayout {
             for (era, anchors) in catalogue.anchors(name) {
                 let rows: Vec<RowNo> =
                     anchors.iter().filter_map(|anchor| self.row(agent, anchor)).collect();
-                if era.until == Span::ALL.until {
+                if era.is_ongoing() {
                     self.anchors[agent].clone_from(&rows);
                 }
                 self.anchors_over_time[agent].push((era, rows));
@@ -175,7 +175,7 @@ impl FleetLayout {
             }
         }
 
-        let is_former = |span: &Span| span.until != Span::ALL.until;
+        let is_former = |span: &Span| !span.is_ongoing();
         edges.compact_sort_by_key(|(.., span)| is_former(span));
         for (target, parent, span) in edges {
             // Skip a former dependency that would form a cycle with those added so far.
@@ -204,7 +204,7 @@ impl FleetLayout {
     /// Returns the target's current dependencies.
     pub fn parents(&self, target: TargetNo) -> impl Iterator<Item = TargetNo> {
         let parents = self.targets[target].parents.iter();
-        parents.filter(|(_, span)| span.until == Span::ALL.until).map(|(parent, _)| *parent)
+        parents.filter(|(_, span)| span.is_ongoing()).map(|(parent, _)| *parent)
     }
 
     /// Returns the targets that `target` currently depends on, directly or not.

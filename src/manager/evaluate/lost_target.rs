@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::downtime::{OUTAGE_MIN, leading_up_to};
 use super::health::State;
-use super::site::{ONGOING, SiteCause, SiteTimeline};
+use super::site::{SiteCause, SiteTimeline};
 use super::timeline::{StateChange, Timeline, periods, periods_in};
 use crate::model::config::BUILT_IN;
 use crate::model::maintenance::Span;
@@ -126,7 +126,7 @@ impl SiteRow<'_> {
         for outage in self.row.outages() {
             let parts: Vec<Span> = unexplained.within(outage).collect();
             let Some((last, earlier)) = parts.split_last() else { continue };
-            if outage.until == ONGOING && last.until < ONGOING {
+            if outage.is_ongoing() && !last.is_ongoing() {
                 continue;
             }
             // After a power cut, everything needs its time to start again.
@@ -146,7 +146,7 @@ impl SiteRow<'_> {
     }
 
     pub fn has_lost_dependency(&self) -> bool {
-        self.parents.iter().flat_map(|parent| self.failures(parent)).any(|it| it.until == ONGOING)
+        self.parents.iter().flat_map(|parent| self.failures(parent)).any(|it| it.is_ongoing())
     }
 
     /// Returns the [`failures`] in one of the site's rows. If the site's last reply from the target is

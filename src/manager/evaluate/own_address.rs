@@ -48,7 +48,7 @@ impl OwnAddress {
         if !matches!(record, RowRecord::Result { answered_us: Some(_), .. }) {
             return false;
         }
-        let ongoing = self.periods.last_mut().filter(|last| last.until == Span::ALL.until);
+        let ongoing = self.periods.last_mut().filter(|last| last.is_ongoing());
         match (self.is_own, ongoing) {
             (Some(true), None) => self.periods.push(Span { from: at, ..Span::ALL }),
             (Some(false), Some(period)) => period.until = at.max(period.from),

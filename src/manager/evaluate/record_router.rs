@@ -118,7 +118,7 @@ impl RecordRouter {
             }
             // The agent's clock has changed, so flush all buffered results, whatever their
             // timestamps. Those timestamps were taken before the change.
-            Body::Clock { .. } => self.catch_up_all(Wall(u64::MAX), emit_by_name),
+            Body::Clock { .. } => self.catch_up_all(Wall::ONGOING, emit_by_name),
             Body::Start { .. } => {
                 self.catch_up_all(at, emit_by_name);
                 return true;
@@ -130,7 +130,7 @@ impl RecordRouter {
 
     /// Emits all buffered results. Call this after the last record.
     pub fn finish<R>(&mut self, find: impl Fn(&Name, Wall) -> Option<R>, emit: &mut Emit<'_, R>) {
-        self.catch_up_all(Wall(u64::MAX), &mut by_name(&find, emit));
+        self.catch_up_all(Wall::ONGOING, &mut by_name(&find, emit));
     }
 
     /// Converts a probe result into a `RowRecord`, the input for its target's timeline.

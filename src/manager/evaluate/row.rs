@@ -406,7 +406,7 @@ impl RowTimeline {
 /// An open-ended span that starts at or before `at` stays open.
 fn truncate_spans(spans: &mut Vec<Span>, at: Wall) {
     spans.retain(|span| span.from <= at);
-    for span in spans.iter_mut().filter(|span| span.until < Wall(u64::MAX)) {
+    for span in spans.iter_mut().filter(|span| !span.is_ongoing()) {
         span.until = span.until.min(at);
     }
 }
@@ -634,7 +634,7 @@ mod tests {
         let scheduled = row.finish().scheduled;
         assert_eq!(
             scheduled,
-            [Span { from: at(10), until: at(50) }, Span { from: at(50), until: Wall(u64::MAX) }]
+            [Span { from: at(10), until: at(50) }, Span { from: at(50), until: Wall::ONGOING }]
         );
     }
 

@@ -36,7 +36,7 @@ pub struct Timeline {
 
 /// Iterates over the periods between `changes`, each with its value. The last one never ends.
 pub(crate) fn periods<T: Copy>(changes: &[(Wall, T)]) -> impl Iterator<Item = (Span, T)> {
-    let ends = changes.iter().skip(1).map(|(at, _)| *at).chain([Span::ALL.until]);
+    let ends = changes.iter().skip(1).map(|(at, _)| *at).chain([Wall::ONGOING]);
     changes.iter().zip(ends).map(|(&(from, value), until)| (Span { from, until }, value))
 }
 
@@ -61,7 +61,7 @@ pub(crate) fn restrict<'c>(
                 restricted.pop();
             }
             restricted.push((part.from, state));
-            if part.until < Span::ALL.until {
+            if !part.is_ongoing() {
                 restricted.push((part.until, State::Stale));
             }
         }
@@ -127,7 +127,7 @@ impl Timeline {
         self.state().responds()
     }
 
-    /// Iterates over the periods of constant state. The last one ends at `Wall(u64::MAX)`.
+    /// Iterates over the periods of constant state. The last one ends at `Wall::ONGOING`.
     pub fn periods(&self) -> impl Iterator<Item = (Span, State)> + '_ {
         periods(&self.changes)
     }
@@ -143,12 +143,12 @@ impl Timeline {
     }
 
     /// Returns the outages, oldest first. Each ends with the first successful probe, or at
-    /// `Wall(u64::MAX)` if it is ongoing.
+    /// `Wall::ONGOING` if it is ongoing.
     pub fn outages(&self) -> Vec<Span> {
         let mut outages: Vec<Span> = Vec::new();
         for (at, is_down) in self.transitions() {
             if is_down {
-                outages.push(Span { from: at, until: Wall(u64::MAX) });
+                outages.push(Span { from: at, until: Wall::ONGOING });
             } else if let Some(outage) = outages.last_mut() {
                 outage.until = at;
             }

@@ -29,7 +29,7 @@ impl Series {
     /// Adds an `outage`, which may still last. The alert's previous one `ended_at` that time.
     pub fn add(&mut self, outage: Span, ended_at: Wall) {
         self.uptime_ms += millis(outage.from.since(ended_at));
-        if outage.until < Wall::LAST {
+        if !outage.is_ongoing() {
             self.longest_ms = self.longest_ms.max(millis(outage.length()));
             self.has_long_relapse |= self.relapsed_at.is_some() && outage.length() >= LONG_RELAPSE;
         }

@@ -92,7 +92,7 @@ impl Steadiness {
     /// Records that the subject has been working `since` that time. Returns the period of the alert if
     /// that ends it, and its recovery had to wait.
     pub fn recover(&mut self, since: Wall, now: Wall) -> Option<Span> {
-        if let Some(alert) = self.alert.as_mut().filter(|alert| alert.until == Wall::LAST) {
+        if let Some(alert) = self.alert.as_mut().filter(|alert| alert.is_ongoing()) {
             alert.until = since.max(alert.from);
         }
         let damped = self.alert.filter(|_| self.is_damped());
@@ -208,7 +208,7 @@ impl Steadiness {
             self.series.relapsed_at = Some(outage.from);
         }
         self.series.add(outage, alert.until);
-        if alert.until < outage.until || alert.until == Wall::LAST {
+        if alert.until < outage.until || alert.is_ongoing() {
             alert.until = outage.until;
         }
     }
@@ -355,7 +355,7 @@ impl Steadiness {
 
     /// Returns whether the subject is back from its open alert, but that recovery has to last.
     pub fn is_damped(&self) -> bool {
-        let ended = self.open_alert().filter(|alert| alert.until < Wall::LAST);
+        let ended = self.open_alert().filter(|alert| !alert.is_ongoing());
         ended.is_some_and(|alert| !self.recovery_wait(alert).is_zero())
     }
 

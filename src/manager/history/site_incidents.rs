@@ -13,9 +13,7 @@ use crate::base::text::table::fitted_table;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_length, millis};
-use crate::manager::evaluate::site::{
-    ONGOING, SiteCause, SiteOutage, describe_trace, is_of_backup,
-};
+use crate::manager::evaluate::site::{SiteCause, SiteOutage, describe_trace, is_of_backup};
 use crate::model::Wall;
 use crate::model::line::Hop;
 use crate::model::maintenance::Span;
@@ -263,7 +261,7 @@ fn period(site: &SiteReport, kind: IncidentKind, span: Span, end: Wall) -> SiteI
         site,
         kind,
         from: span.from,
-        until: (span.until < ONGOING).then_some(span.until),
+        until: (!span.is_ongoing()).then_some(span.until),
         length: span.until.min(end).since(span.from),
         trace: &[],
         lost: None,
@@ -347,7 +345,7 @@ mod tests {
         };
         let site = site(&SiteTimeline {
             outages: vec![outage(100_000, 145_000), outage(300_000, 345_000)],
-            backup: vec![Span { from: Wall(780_000), until: ONGOING }],
+            backup: vec![Span { from: Wall(780_000), until: Wall::ONGOING }],
             ..SiteTimeline::default()
         });
         let incidents = site.incidents(Wall(900_000));

@@ -8,8 +8,7 @@ use crate::base::sort::CompactSort;
 use crate::manager::display::line_chart::Bands;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::site::{
-    DatedTrace, DegradedPeriod, ONGOING, QualitySummary, SIGNIFICANT, SiteOutage, SiteTimeline,
-    trace_during,
+    DatedTrace, DegradedPeriod, QualitySummary, SIGNIFICANT, SiteOutage, SiteTimeline, trace_during,
 };
 use crate::manager::evaluate::timeline::StateChange;
 use crate::model::line::{Hop, LineAddresses};
@@ -40,7 +39,7 @@ pub(crate) struct SiteReport {
     /// Whether the last outage was still ongoing at the end of the period.
     pub is_down: bool,
     /// The periods of all symptoms, oldest first, clipped to the period. One that lasted beyond it ends
-    /// at [`ONGOING`]. Their extents include any part outside the period.
+    /// at [`Wall::ONGOING`]. Their extents include any part outside the period.
     pub degraded: Vec<DegradedPeriod>,
     /// The periods on the backup line, clipped likewise.
     pub backup: Vec<Span>,
@@ -125,7 +124,7 @@ impl SiteReport {
 
     /// Counts the line as measured `since` that time, and in the moment that its agent needs to begin.
     pub fn mark_measured(&mut self, since: Wall) {
-        let recent = Span { from: since.before(SIGNIFICANT), until: ONGOING };
+        let recent = Span { from: since.before(SIGNIFICANT), until: Wall::ONGOING };
         for span in self.unmeasured.clone().without(&self.unanswered).within(recent) {
             self.working.insert(span);
         }
@@ -224,12 +223,16 @@ impl SiteReport {
     }
 }
 
-/// Returns the parts of `spans` within `window`. One that lasts beyond it ends at [`ONGOING`].
+/// Returns the parts of `spans` within `window`. One that lasts beyond it ends at [`Wall::ONGOING`].
 pub(super) fn clip(spans: &[Span], window: Span) -> Vec<Span> {
     let mut parts = Vec::new();
     for span in spans {
         let Some(part) = span.overlap(window) else { continue };
-        parts.push(if span.until > window.until { Span { until: ONGOING, ..part } } else { part });
+        parts.push(if span.until > window.until {
+            Span { until: Wall::ONGOING, ..part }
+        } else {
+            part
+        });
     }
     parts
 }
@@ -240,7 +243,7 @@ fn clip_symptoms(periods: &[DegradedPeriod], window: Span) -> Vec<DegradedPeriod
     for period in periods {
         let Some(mut part) = period.within(window) else { continue };
         if period.until > window.until {
-            part.until = ONGOING;
+            part.until = Wall::ONGOING;
         }
         parts.push(part);
     }
@@ -248,7 +251,7 @@ fn clip_symptoms(periods: &[DegradedPeriod], window: Span) -> Vec<DegradedPeriod
 }
 
 fn write_period(o: &mut Object<'_>, span: Span) {
-    o.field("from", &span.from).or_null("until", (span.until < ONGOING).then_some(span.until));
+    o.field("from", &span.from).or_null("until", (!span.is_ongoing()).then_some(span.until));
 }
 
 /// Writes the `trace` field of an outage, unless there are no `hops`.
@@ -271,7 +274,7 @@ pub(crate) fn newest_outages(sites: &[SiteReport]) -> Vec<(&SiteReport, &SiteOut
 fn state_changes(timeline: &SiteTimeline) -> Vec<StateChange> {
     let down: Vec<Span> = timeline.outages.iter().map(SiteOutage::span).collect();
     let edges = down.iter().chain(&timeline.running).flat_map(|span| [span.from, span.until]);
-    let mut times: Vec<Wall> = edges.filter(|at| *at < ONGOING).collect();
+    let mut times: Vec<Wall> = edges.filter(|at| *at < Wall::ONGOING).collect();
     times.sort_unstable();
 
     let down = Spans::new(down);
@@ -312,7 +315,7 @@ mod tests {
         for (trouble, expected) in [
             (span(50, 200), span(100, 200)),
             (span(200, 500), span(200, 500)),
-            (span(200, 501), Span { until: ONGOING, ..span(200, 500) }),
+            (span(200, 501), Span { until: Wall::ONGOING, ..span(200, 500) }),
         ] {
             let loss =
                 DegradedPeriod::of_heavy_loss(trouble, LossPlace::Line, Ratio(1, 5), trouble.until);
@@ -327,7 +330,7 @@ mod tests {
                 [site.degraded[0].span(), site.backup[0], site.unresolved[0]],
                 [expected; 3]
             );
-            assert_eq!(site.end_of(&site.outages[0]).unwrap_or(ONGOING), expected.until);
+            assert_eq!(site.end_of(&site.outages[0]).unwrap_or(Wall::ONGOING), expected.until);
         }
     }
 

@@ -11,7 +11,7 @@ use crate::base::error::Result;
 use crate::base::json::{Field, object_fields};
 use crate::base::sort::CompactSort;
 use crate::manager::board::{RowMemory, RowState};
-use crate::manager::evaluate::site::{Absence, ONGOING, RESTART_MAX, SiteContext, Verdict};
+use crate::manager::evaluate::site::{Absence, RESTART_MAX, SiteContext, Verdict};
 use crate::model::heartbeat::KnownCheckIn;
 use crate::model::maintenance::Span;
 use crate::model::{Epoch, Id, Name, Wall};
@@ -55,7 +55,7 @@ object_fields!(Disconnection: heard, from, until, text, since_start or false, un
 
 impl Disconnection {
     pub(crate) fn span(&self) -> Span {
-        Span { from: self.heard, until: self.until.unwrap_or(ONGOING) }
+        Span { from: self.heard, until: self.until.unwrap_or(Wall::ONGOING) }
     }
 
     fn is_brief(&self) -> bool {

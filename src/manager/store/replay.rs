@@ -212,7 +212,7 @@ fn lines_within(
 /// Returns the length of the prefix of `segments` that must be read to get all records before
 /// `until`. The prefix includes the first segment that starts after `until`, if there is one.
 fn count_until(dir: &Path, segments: &[SegmentName], clocks: &Clocks, until: Wall) -> usize {
-    if until == Span::ALL.until {
+    if until >= Wall::LAST {
         return segments.len();
     }
     // Count a segment as later than `until` only if both its first and its last timestamp are

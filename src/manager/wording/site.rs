@@ -104,7 +104,7 @@ impl SiteText<'_> {
             return Vec::new();
         }
         let mut outages = history.outages_within(Span { from: since, ..Span::ALL });
-        outages.retain(|outage| outage.until < Span::ALL.until);
+        outages.retain(|outage| !outage.span().is_ongoing());
         outages
     }
 

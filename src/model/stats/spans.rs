@@ -79,7 +79,7 @@ impl Spans {
             return self;
         }
         let starts = [Wall(0)].into_iter().chain(other.iter().map(|span| span.until));
-        let ends = other.iter().map(|span| span.from).chain([Span::ALL.until]);
+        let ends = other.iter().map(|span| span.from).chain([Wall::ONGOING]);
         let rest = starts.zip(ends).map(|(from, until)| Span { from, until });
         self.intersection(&Spans::new(rest.collect()))
     }

@@ -115,7 +115,7 @@ pub fn line_announcements(run: &Outcome) -> impl Iterator<Item = &AlertEvent> {
 pub fn is_startup(world: &World, run: &Outcome, target: &Name, span: Span) -> bool {
     let failures = run.failed_probes.iter().filter(|(_, name)| name == target);
     let last_failure = failures.map(|(at, _)| wall(*at)).filter(|at| span.contains(*at)).max();
-    let failed_until = last_failure.filter(|_| span.until < Wall::LAST).unwrap_or(span.until);
+    let failed_until = last_failure.filter(|_| !span.is_ongoing()).unwrap_or(span.until);
     world.faults.iter().filter(|fault| fault.object <= Object::Router).any(|restart| {
         // The site's outage includes a line that is slow to return.
         let mut outages = run.report.sites[0].outages.iter();

@@ -156,7 +156,7 @@ fn reported_outages(messages: &[Notification]) -> Vec<ReportedOutage> {
             _ => continue,
         };
         let latest = latest_indexes.get(target).map(|index: &usize| &mut outages[*index]);
-        match latest.filter(|outage| outage.span.until == Wall::LAST) {
+        match latest.filter(|outage| outage.span.is_ongoing()) {
             Some(ongoing) if !is_down => ongoing.span.until = span.until.max(ongoing.span.from),
             Some(_) => {}
             None => {

@@ -12,7 +12,7 @@ use crate::base::units::Family;
 use crate::manager::board::rows::{LiveRow, Rows};
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
-    Absence, Disconnection, ONGOING, OtherAgent, RESTART_MAX, RowHistory, SiteContext, SiteTimeline,
+    Absence, Disconnection, OtherAgent, RESTART_MAX, RowHistory, SiteContext, SiteTimeline,
 };
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
@@ -155,7 +155,7 @@ impl LiveAgent {
         let Some(link) = self.connected_link() else { return false };
         let history = &self.history;
         let ended_at =
-            history.timeline.outages.last().map(|it| it.until).filter(|at| *at < ONGOING);
+            history.timeline.outages.last().filter(|it| !it.span().is_ongoing()).map(|it| it.until);
         let recovered_at = ended_at.max(history.lost_at.and(Some(link.since)));
         let is_overdue = |row: &LiveRow| {
             let delay = now.since(row.timeline.valid_until());

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::manager::evaluate::site::{
-    Comparison, DegradedPeriod, DoubtedPeriod, ONGOING, SiteCause, SiteContext, Verdict,
+    Comparison, DegradedPeriod, DoubtedPeriod, SiteCause, SiteContext, Verdict,
 };
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
@@ -65,7 +65,7 @@ impl Doubts {
         for period in periods {
             let verdict = period.verdict(&self.verdicts);
             self.pending += usize::from(verdict.is_none());
-            if verdict.is_none_or(|is_line| !is_line && period.span.until == ONGOING) {
+            if verdict.is_none_or(|is_line| !is_line && period.span.is_ongoing()) {
                 due.push(period);
             }
         }
@@ -133,11 +133,11 @@ mod tests {
             Doubt { since, family: Family::Any, networks: 1, manager: false, evidence: None };
         // The last column is the number of reviews in 20 seconds.
         for (is_line, until, expected) in [
-            (None, ONGOING, 20),
+            (None, Wall::ONGOING, 20),
             (None, at(5), 20),
-            (Some(false), ONGOING, 2),
+            (Some(false), Wall::ONGOING, 2),
             (Some(false), at(5), 0),
-            (Some(true), ONGOING, 0),
+            (Some(true), Wall::ONGOING, 0),
         ] {
             let period =
                 DoubtedPeriod { doubt, span: Span { from: since, until }, recorded_at: since };

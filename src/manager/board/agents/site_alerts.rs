@@ -10,7 +10,7 @@ use crate::manager::board::announced::Announced;
 use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::saved::{FinishedOutage, SavedSite};
 use crate::manager::evaluate::site::{
-    CurrentLine, DegradedPeriod, Episodes, ONGOING, SIGNIFICANT, SiteCause, SiteTimeline, Troubles,
+    CurrentLine, DegradedPeriod, Episodes, SIGNIFICANT, SiteCause, SiteTimeline, Troubles,
 };
 use crate::manager::gate::damper::Damper;
 use crate::manager::gate::site::{Symptoms, hold_line};
@@ -137,7 +137,7 @@ impl SiteAlerts {
         let is_online = site.is_current && site.is_online;
         self.online_since = self.online_since.or(Some(now)).filter(|_| is_online);
         let incidents = site.timeline.incidents();
-        let mut ended = incidents.iter().filter(|span| span.until < ONGOING);
+        let mut ended = incidents.iter().filter(|span| !span.is_ongoing());
         self.recovered_at = ended.next_back().map(|span| span.until);
         if site.is_muted {
             self.muted_at = Some(now);
@@ -172,7 +172,7 @@ impl SiteAlerts {
     }
 
     fn is_new(&self, subject: usize, span: &Span) -> bool {
-        span.until < ONGOING
+        !span.is_ongoing()
             && Some(span.until) > self.known_from
             && !self.finished[subject].contains(span)
     }
@@ -186,7 +186,7 @@ impl SiteAlerts {
         changes: &mut Vec<Change>,
     ) {
         for &span in incidents {
-            let has_grown = span.until < ONGOING && self.finished[0].has_only_start_of(span);
+            let has_grown = !span.is_ongoing() && self.finished[0].has_only_start_of(span);
             if !self.is_new(0, &span) && !has_grown {
                 continue;
             }
@@ -422,7 +422,7 @@ impl SiteAlerts {
     pub(super) fn is_unsettled(&self) -> bool {
         self.known_from.is_none()
             || self.has_pending
-            || self.steadiness.open_alert().is_some_and(|alert| alert.until < Wall::LAST)
+            || self.steadiness.open_alert().is_some_and(|alert| !alert.is_ongoing())
             || self.is_overdue
     }
 
@@ -482,7 +482,7 @@ impl SiteAlerts {
 /// Returns `problem` if the last of `periods` is ongoing, and a healthy condition otherwise.
 fn latest_condition(periods: &[Span], problem: Condition, now: Wall) -> TimedCondition {
     match periods.last() {
-        Some(span) if span.until == ONGOING => problem.since(span.from),
+        Some(span) if span.is_ongoing() => problem.since(span.from),
         Some(span) => Condition::Fine.since(span.until),
         None => Condition::Fine.since(now),
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::doubts::Doubts;
 use crate::manager::evaluate::site::{
-    Absence, DoubtedPeriod, ONGOING, SIGNIFICANT, SiteOutage, SiteRecords, SiteTimeline,
+    Absence, DoubtedPeriod, SIGNIFICANT, SiteOutage, SiteRecords, SiteTimeline,
 };
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
@@ -99,9 +99,9 @@ impl SiteHistory {
         anchors_down: Vec<Span>,
         now: Wall,
     ) {
-        self.has_ongoing_doubt = self.records.doubts().any(|period| period.span.until == ONGOING);
+        self.has_ongoing_doubt = self.records.doubts().any(|period| period.span.is_ongoing());
         self.is_final = !self.has_ongoing_doubt
-            && timeline.outages.iter().all(|outage| outage.until < ONGOING)
+            && timeline.outages.iter().all(|outage| !outage.span().is_ongoing())
             && !timeline.has_symptom();
         self.timeline = timeline;
         self.built_at = Some(now);
@@ -111,7 +111,7 @@ impl SiteHistory {
 
     /// Returns the agent's own address in its LAN, if it has recorded one.
     pub fn lan_address(&self) -> Option<IpAddr> {
-        self.records.line.last_addresses(ONGOING).lan
+        self.records.line.last_addresses(Wall::ONGOING).lan
     }
 
     /// Returns whether the cause of the latest disconnection has yet to be found or saved.
@@ -192,7 +192,7 @@ mod tests {
 
     #[test]
     fn a_timeline_is_rebuilt_after_a_minute_only_if_it_may_have_aged() {
-        let ongoing = Span { from: at(100), until: ONGOING };
+        let ongoing = Span { from: at(100), until: Wall::ONGOING };
         let degraded =
             vec![DegradedPeriod::of_heavy_loss(ongoing, LossPlace::Line, Ratio(1, 4), at(200))];
         let mut probed = built(None, SiteTimeline::default());

@@ -13,7 +13,7 @@ use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::site::{
-    Comparison, DoubtedPeriod, LostTarget, ONGOING, Presence, SIGNIFICANT, Testimony,
+    Comparison, DoubtedPeriod, LostTarget, Presence, SIGNIFICANT, Testimony,
 };
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::alert::Condition;
@@ -39,7 +39,7 @@ pub(super) fn compare(
 pub(super) fn disproves_guess(agents: &Agents, rows: &Rows, agent: AgentNo, since: Wall) -> bool {
     let evidence = Some(PathEvidence::Guess);
     let doubt = Doubt { since, family: Family::Any, networks: 0, manager: false, evidence };
-    let span = Span { from: since, until: ONGOING };
+    let span = Span { from: since, until: Wall::ONGOING };
     !compare(agents, rows, agent, DoubtedPeriod { doubt, span, recorded_at: since }).blames_line()
 }
 
@@ -97,14 +97,14 @@ impl Inquiry<'_> {
     /// Returns whether the doubt is an ongoing outage that is presumed anyway. No absent agent may delay
     /// the news of that.
     fn is_urgent(&self) -> bool {
-        self.period.span.until == ONGOING && self.period.doubt.evidence.is_some()
+        self.period.span.is_ongoing() && self.period.doubt.evidence.is_some()
     }
 
     /// Returns whether the agent's target in `row`, whose address is `ip`, stopped with the doubt.
     fn is_lost(&self, row: RowNo, ip: IpAddr) -> bool {
         let span = self.period.span;
         let timeline = &self.rows.timelines().measured[row];
-        let has_stopped = if span.until == ONGOING {
+        let has_stopped = if span.is_ongoing() {
             // The agent doubts its line even while its ping and DNS targets answer.
             let live = &self.rows[row];
             live.last_success_at < Some(self.period.recorded_at)
@@ -167,7 +167,7 @@ impl Inquiry<'_> {
 
         let timeline = &rows.timelines().measured[row];
         let states = || timeline.periods().filter(|(period, _)| period.overlap(asked).is_some());
-        let is_failing = span.until == ONGOING
+        let is_failing = span.is_ongoing()
             && live.last_seen >= Some(span.from)
             && live.last_success_at < Some(span.from)
             && live.is_unresponsive();
@@ -245,7 +245,7 @@ impl Inquiry<'_> {
 
     /// Returns whether `ip` belongs to the manager's host, or to a LAN of its built-in agent.
     fn is_at_home(&self, ip: IpAddr) -> bool {
-        let lans = self.built_in.and_then(|own| own.history.records.line.lans(ONGOING));
+        let lans = self.built_in.and_then(|own| own.history.records.line.lans(Wall::ONGOING));
         matches!(lans, Some(Lans::Attached(lans)) if lans.iter().any(|lan| lan.contains(ip)))
             || listen::is_local_address(ip)
     }
@@ -308,7 +308,11 @@ mod tests {
             manager: false,
             evidence: None,
         };
-        DoubtedPeriod { doubt, span: Span { from: at(100), until: ONGOING }, recorded_at: at(110) }
+        DoubtedPeriod {
+            doubt,
+            span: Span { from: at(100), until: Wall::ONGOING },
+            recorded_at: at(110),
+        }
     }
 
     fn ended(second: u64) -> DoubtedPeriod {

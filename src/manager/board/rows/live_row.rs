@@ -271,7 +271,7 @@ impl LiveRow {
     }
 
     fn follow_streak(&mut self, at: Wall, is_success: bool) {
-        match self.failure_streaks.last_mut().filter(|streak| streak.until == Wall::LAST) {
+        match self.failure_streaks.last_mut().filter(|streak| streak.is_ongoing()) {
             Some(streak) if is_success => streak.until = at,
             None if !is_success => {
                 self.failure_streaks.push(Span { from: at, until: Wall::LAST });

@@ -157,7 +157,7 @@ impl LiveTarget {
         let unfinished = unrecorded.filter(|last| evidence.may_continue(target, *last));
         let (certain, pending): (Vec<Span>, Vec<Span>) = outages
             .into_iter()
-            .filter(|outage| outage.until < Wall::LAST && !self.outages.contains(outage))
+            .filter(|outage| !outage.is_ongoing() && !self.outages.contains(outage))
             .partition(|outage| {
                 Some(*outage) != unfinished && self.is_certain(target, outage, round)
             });

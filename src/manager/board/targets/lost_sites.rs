@@ -12,7 +12,6 @@ use crate::manager::board::saved::{FinishedOutage, SiteLoss};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::manager::evaluate::lost_target::{self, OwnOutage, SiteRow};
-use crate::manager::evaluate::site::ONGOING;
 use crate::manager::gate::target::{NewLoss, hold_loss};
 use crate::manager::gate::unsteady::{Kind, Steadiness};
 use crate::manager::gate::{Facts, Hold};
@@ -232,9 +231,9 @@ impl LostSite {
             self.muted_until.min(Some(now))
         };
         let mut outages = site_row.own_outages();
-        let ongoing = outages.last().copied().filter(|it| it.span.until == ONGOING);
+        let ongoing = outages.last().copied().filter(|it| it.span.is_ongoing());
         outages.retain(|it| {
-            it.span.until < ONGOING && Some(it.span.until) > self.steadiness.recorded_until
+            !it.span.is_ongoing() && Some(it.span.until) > self.steadiness.recorded_until
         });
         for OwnOutage { span, downtime, is_regained } in outages {
             // One failed probe doesn't show that the target answered others at the same time.

@@ -30,7 +30,7 @@ const LOSS_TOLERANCE: Duration = Duration::from_secs(600);
 pub(crate) struct DoubtedPeriod {
     /// The doubt as the agent last recorded it, with its start on the agent's clock.
     pub doubt: Doubt,
-    /// The period on the manager's clock. It may end at [`ONGOING`](super::ONGOING).
+    /// The period on the manager's clock. It may end at [`Wall::ONGOING`].
     pub span: Span,
     /// When the agent first recorded it. All its far ends had failed by then.
     pub recorded_at: Wall,

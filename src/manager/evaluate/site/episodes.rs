@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use super::{DegradedPeriod, ONGOING, SIGNIFICANT, SiteTimeline};
+use super::{DegradedPeriod, SIGNIFICANT, SiteTimeline};
 use crate::base::json::object_fields;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
@@ -127,7 +127,7 @@ impl Episodes {
             return SiteTimeline::default();
         };
         let timeline = self.timeline(live).into_owned();
-        let from = timeline.with_poor_periods(Span { from, until: ONGOING }).from;
+        let from = timeline.with_poor_periods(Span { from, until: Wall::ONGOING }).from;
         let limits = [
             timeline.running.iter().nth_back(COPIED_MAX).map(|span| span.until),
             timeline.outages.iter().nth_back(COPIED_MAX).map(|outage| outage.until),
@@ -156,7 +156,7 @@ impl SiteTimeline {
     /// Extends `span` to the whole of each finished poor period that it overlaps. Symptoms are found long
     /// after they began, so an alert may have begun with another than the first.
     pub fn with_poor_periods(&self, span: Span) -> Span {
-        let finished = self.degraded.iter().filter(|period| period.until < ONGOING);
+        let finished = self.degraded.iter().filter(|period| !period.span().is_ongoing());
         let periods = Spans::new(finished.map(|period| period.span()).collect());
         periods.iter().filter(|period| period.overlap(span).is_some()).fold(span, Span::hull)
     }

@@ -8,7 +8,6 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::ONGOING;
 use super::coverage::Coverage;
 use super::quality::{QualitySummary, UNMEASURED_MAX};
 use super::symptoms::{DegradedPeriod, DegradedPeriods};
@@ -206,7 +205,7 @@ impl CurrentLine {
         if let Some(from) = lossy_since {
             let place = degraded.map_or(recorded_place, |quality| quality.place);
             let loss = measured.loss();
-            let span = Span { from, until: ONGOING };
+            let span = Span { from, until: Wall::ONGOING };
             symptoms[Symptom::Loss] = Some(DegradedPeriod::of_heavy_loss(span, place, loss, now));
         }
         CurrentLine {
@@ -467,11 +466,11 @@ impl LineRecords {
     /// it was detected.
     fn begin_heavy_loss(&mut self, since: Wall, place: LossPlace) {
         let from = match self.degraded.last_heavy_loss() {
-            Some(last) if last.until == ONGOING => return,
+            Some(last) if last.span().is_ongoing() => return,
             Some(last) => since.max(last.until.offset_by(1)),
             None => since,
         };
-        let span = Span { from, until: ONGOING };
+        let span = Span { from, until: Wall::ONGOING };
         let mut period = DegradedPeriod::of_heavy_loss(span, place, Ratio::default(), from);
         for (at, quality) in self.recent.iter().filter(|(at, _)| *at > from) {
             add_loss(&mut period, quality, *at);
@@ -659,7 +658,7 @@ pub(super) fn backup_periods<'l>(
             _ => periods.extend(since.take().map(|from| Span { from, until: at })),
         }
     }
-    periods.extend(since.map(|from| Span { from, until: ONGOING }));
+    periods.extend(since.map(|from| Span { from, until: Wall::ONGOING }));
     periods
 }
 
@@ -677,7 +676,7 @@ mod tests {
 
     fn minutes(spans: &[Span]) -> String {
         let text = |span: &Span| match span.until {
-            ONGOING => format!("{}-", span.from.0 / 60_000),
+            Wall::ONGOING => format!("{}-", span.from.0 / 60_000),
             until => format!("{}-{}", span.from.0 / 60_000, until.0 / 60_000),
         };
         spans.iter().map(text).collect::<Vec<_>>().join(" ")

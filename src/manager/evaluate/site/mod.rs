@@ -79,8 +79,6 @@ pub(crate) use records::{SiteRecords, network_faults};
 pub(crate) use symptoms::DegradedPeriod;
 pub(crate) use total::{Total, is_of_backup};
 
-/// The sentinel end time of an outage that is still in progress.
-pub(crate) const ONGOING: Wall = Wall(u64::MAX);
 /// How long a disconnection or a pause in probing must last to count as an outage without further
 /// evidence. Also, an outage that is shorter than this is merged into any outage that directly
 /// precedes or follows it.
@@ -111,7 +109,7 @@ words! {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SiteOutage {
     pub from: Wall,
-    /// The end of the outage, or [`ONGOING`].
+    /// The end of the outage, or [`Wall::ONGOING`].
     pub until: Wall,
     pub cause: SiteCause,
     /// How the agent determined that its LAN or internet connection was down. An outage of the host has
@@ -243,7 +241,7 @@ pub(crate) fn describe_evidence(
 /// A period in which the manager had no connection to an agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Absence {
-    /// The period of the disconnection. It ends at the reconnection, or at [`ONGOING`] if there has
+    /// The period of the disconnection. It ends at the reconnection, or at [`Wall::ONGOING`] if there has
     /// been none.
     pub span: Span,
     /// `true` if the disconnection began with the loss of a connection. `false` if the agent had
@@ -301,7 +299,7 @@ impl SiteContext {
     /// own network. `since` is the start of that outage.
     pub fn excuse_disconnection(&mut self, since: Wall) {
         self.absences.retain(|absence| {
-            absence.span.until != ONGOING || !absence::is_caused_by(absence.span.from, since)
+            !absence.span.is_ongoing() || !absence::is_caused_by(absence.span.from, since)
         });
     }
 }
@@ -359,11 +357,13 @@ impl SiteTimeline {
         for absence in &context.absences {
             if absence.is_unexplained {
                 outages.push(SiteOutage::new(absence.span, SiteCause::Unknown));
-            } else if absence.span.until == ONGOING {
+            } else if absence.span.is_ongoing() {
                 let from = absence.span.from.max(last_running);
                 if now.since(from) >= SIGNIFICANT {
-                    outages
-                        .push(SiteOutage::new(Span { from, until: ONGOING }, SiteCause::Unknown));
+                    outages.push(SiteOutage::new(
+                        Span { from, until: Wall::ONGOING },
+                        SiteCause::Unknown,
+                    ));
                 }
             }
         }
@@ -434,7 +434,7 @@ impl SiteTimeline {
         let outages = self.outages_within(incident);
         let is_cause = absence::is_caused_by(away_since, incident.from)
             && outages.iter().any(|outage| outage.is_of_network() || outage.evidence.is_some());
-        (is_cause && incident.until < ONGOING).then_some(incident.until)
+        (is_cause && !incident.is_ongoing()).then_some(incident.until)
     }
 
     /// Removes the outages that only show that the manager was stopped or asleep. This timeline must
@@ -454,12 +454,12 @@ impl SiteTimeline {
     /// Returns when the LAN or the internet connection went down, or `None` if neither is down now.
     pub fn offline_since(&self) -> Option<Wall> {
         let last = self.outages.last()?;
-        (last.until == ONGOING && last.is_of_network()).then_some(last.from)
+        (last.span().is_ongoing() && last.is_of_network()).then_some(last.from)
     }
 
     /// Returns whether a symptom is ongoing.
     pub fn has_symptom(&self) -> bool {
-        self.degraded.iter().any(|period| period.until == ONGOING)
+        self.degraded.iter().any(|period| period.span().is_ongoing())
     }
 
     /// Returns whether everything that happened from the time `from` on is known.
@@ -527,7 +527,7 @@ impl SiteTimeline {
     /// Returns a timeline that equals `self` before `at`, and `later` from then on.
     pub fn spliced(&self, at: Wall, later: &SiteTimeline) -> SiteTimeline {
         let before = Span { from: Wall(0), until: at };
-        let after = Span { from: at, until: ONGOING };
+        let after = Span { from: at, until: Wall::ONGOING };
         let splice = |earlier: &[Span], later: &[Span]| {
             let earlier = earlier.iter().filter_map(|span| span.overlap(before));
             let later = later.iter().filter_map(|span| span.overlap(after));

@@ -11,8 +11,8 @@ use super::coverage::NEXT_RECORD_WITHIN;
 use super::line::LineRecords;
 use super::startup::RouterPeriod;
 use super::{
-    Absence, DoubtedPeriod, ONGOING, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage,
-    Verdict, subtract,
+    Absence, DoubtedPeriod, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage, Verdict,
+    subtract,
 };
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::behind_line::{Cut, NetworkFaults};
@@ -305,7 +305,7 @@ impl SiteRecords {
     /// is ongoing.
     pub fn doubts(&self) -> impl Iterator<Item = DoubtedPeriod> {
         let unfinished = self.runs.iter().enumerate().filter_map(|(index, run)| {
-            let until = if index + 1 == self.runs.len() { ONGOING } else { run.last };
+            let until = if index + 1 == self.runs.len() { Wall::ONGOING } else { run.last };
             run.doubt.map(|period| DoubtedPeriod { span: Span { until, ..period.span }, ..period })
         });
         self.doubts.iter().copied().chain(unfinished)
@@ -371,7 +371,7 @@ impl Run {
                 continue;
             };
             let from = since.offset_by(offset_ms).min(at);
-            let outage = SiteOutage::new(Span { from, until: ONGOING }, cause);
+            let outage = SiteOutage::new(Span { from, until: Wall::ONGOING }, cause);
             ongoing.get_or_insert(SiteOutage { evidence: Some(evidence), ..outage });
         }
     }
@@ -388,7 +388,8 @@ impl Run {
             |known: &DoubtedPeriod| doubt.is_some_and(|doubt| known.started_at(doubt.since));
         let ended = self.doubt.take_if(|known| !is_same(known));
         if let Some(doubt) = doubt {
-            let span = Span { from: doubt.since.offset_by(offset_ms).min(at), until: ONGOING };
+            let span =
+                Span { from: doubt.since.offset_by(offset_ms).min(at), until: Wall::ONGOING };
             let known = self.doubt.get_or_insert(DoubtedPeriod { doubt, span, recorded_at: at });
             known.doubt = doubt.starting_at(known.doubt.since);
         }
@@ -537,7 +538,7 @@ pub(super) fn run_timeline(
                 end = end.max(context.connected_at.unwrap_or(end));
             }
             if now.since(run.last) < FAULT_LIFETIME {
-                fault_end = ONGOING;
+                fault_end = Wall::ONGOING;
             }
         }
 
@@ -590,7 +591,7 @@ pub(crate) fn network_faults(
     let lan = periods(SiteCause::Lan);
     let host = periods(SiteCause::Host);
     let lans_at = |at| histories.iter().find_map(|records| records.line.lans(at));
-    let mut faults = NetworkFaults { lans: lans_at(ONGOING), ..NetworkFaults::default() };
+    let mut faults = NetworkFaults { lans: lans_at(Wall::ONGOING), ..NetworkFaults::default() };
     for span in Spans::new(outages.iter().map(SiteOutage::span).collect()).iter() {
         let includes = |periods: &Spans| periods.within(span).next().is_some();
         let lans = lans_at(span.until);

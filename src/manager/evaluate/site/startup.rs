@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use super::{ONGOING, SIGNIFICANT, SiteCause, SiteOutage, SiteTimeline, subtract};
+use super::{SIGNIFICANT, SiteCause, SiteOutage, SiteTimeline, subtract};
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::downtime::STARTS_WITHIN;
 use crate::model::maintenance::Span;
@@ -23,7 +23,7 @@ const LINE_MISSED_WITHIN: Duration = Duration::from_secs(15);
 impl SiteTimeline {
     /// Returns the finished outages of the host and the router, oldest first.
     pub fn restarts(&self) -> impl DoubleEndedIterator<Item = &SiteOutage> {
-        self.outages.iter().filter(|outage| outage.is_restart() && outage.until < ONGOING)
+        self.outages.iter().filter(|outage| outage.is_restart() && !outage.span().is_ongoing())
     }
 
     /// Returns the time until which the site's devices may still be starting after the last of those.
@@ -63,7 +63,7 @@ impl RouterPeriod {
         let state = router.map(|router| router.state);
         let ended = ongoing.take_if(|period| Some(period.state) != state);
         if let Some(Router { state, since }) = router {
-            let span = Span { from: since.offset_by(offset_ms).min(at), until: ONGOING };
+            let span = Span { from: since.offset_by(offset_ms).min(at), until: Wall::ONGOING };
             ongoing.get_or_insert(RouterPeriod { span, state });
         }
         ended.map(|period| period.ending_at(at))

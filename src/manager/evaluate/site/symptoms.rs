@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{ONGOING, SIGNIFICANT, SiteOutage};
+use super::{SIGNIFICANT, SiteOutage};
 use crate::base::json::object_fields;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
@@ -23,7 +23,7 @@ const DROP_OUTS_MIN: u64 = 3;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct DegradedPeriod {
     pub from: Wall,
-    /// The end, or [`ONGOING`].
+    /// The end, or [`Wall::ONGOING`].
     pub until: Wall,
     pub condition: LineCondition,
     /// The [extent](Self::extent). That of loss is a share `out_of` a whole.
@@ -82,7 +82,7 @@ impl DegradedPeriod {
 
     /// Returns whether the symptom has been seen recently, rather than only waiting to be declared over.
     pub fn is_present(&self, now: Wall) -> bool {
-        self.until == ONGOING
+        self.span().is_ongoing()
             && now.since(self.seen_at) < self.condition.symptom.ends_after() * 2 / 3
     }
 
@@ -113,7 +113,7 @@ impl DegradedPeriod {
 
     /// Ends an ongoing period at the time at which its symptom was last seen.
     fn end(&mut self) {
-        if self.until == ONGOING {
+        if self.span().is_ongoing() {
             self.until = self.seen_at.max(self.from);
         }
     }
@@ -155,7 +155,7 @@ impl DegradedPeriods {
             let condition = LineCondition { symptom, grade, ..condition };
             let seen_at = at.before(Duration::from_millis(seen_ms_ago));
             match last {
-                Some(period) if period.until == ONGOING => {
+                Some(period) if period.span().is_ongoing() => {
                     *period = DegradedPeriod { condition, amount, seen_at, ..*period };
                 }
                 ended => {
@@ -165,7 +165,7 @@ impl DegradedPeriods {
                         .max(earliest.unwrap_or_default());
                     self.0.push(DegradedPeriod {
                         from,
-                        until: ONGOING,
+                        until: Wall::ONGOING,
                         condition,
                         amount,
                         out_of: PER_MILLION,
@@ -189,11 +189,11 @@ impl DegradedPeriods {
         self.0
             .iter_mut()
             .rfind(|period| period.is_heavy_loss())
-            .filter(|period| period.until == ONGOING)
+            .filter(|period| period.span().is_ongoing())
     }
 
     pub fn ongoing(&self) -> impl Iterator<Item = &DegradedPeriod> {
-        self.0.iter().filter(|period| period.until == ONGOING)
+        self.0.iter().filter(|period| period.span().is_ongoing())
     }
 
     /// Returns the periods. Mild loss ends where heavy loss begins, or becomes part of it if it was only
@@ -241,7 +241,7 @@ pub(super) fn splice(
 ) -> Vec<DegradedPeriod> {
     let before = Span { from: Wall(0), until: at };
     let mut periods: Vec<_> = earlier.iter().filter_map(|period| period.within(before)).collect();
-    for period in later.iter().filter_map(|it| it.within(Span { from: at, until: ONGOING })) {
+    for period in later.iter().filter_map(|it| it.within(Span { from: at, until: Wall::ONGOING })) {
         let first_part = periods.iter_mut().find(|part| {
             part.until == period.from
                 && part.condition.symptom == period.condition.symptom
@@ -364,7 +364,7 @@ mod tests {
     #[test]
     fn a_symptom_is_present_only_while_it_is_ongoing_measured_and_recent() {
         let ended = mild(Symptom::Latency, 10, 20);
-        let ongoing = DegradedPeriod { until: ONGOING, ..ended };
+        let ongoing = DegradedPeriod { until: Wall::ONGOING, ..ended };
         assert!(ongoing.is_present(Wall(21_000)));
         assert!(!ongoing.is_present(Wall(3_600_000)));
         assert!(!ended.is_present(Wall(21_000)));

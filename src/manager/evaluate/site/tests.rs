@@ -144,7 +144,7 @@ impl Script {
     }
 
     fn absent(&mut self, from: u64, until: Option<u64>) -> &mut Absence {
-        let span = Span { from: at(from), until: until.map_or(ONGOING, at) };
+        let span = Span { from: at(from), until: until.map_or(Wall::ONGOING, at) };
         self.context.absences.push(Absence { span, follows_contact: true, is_unexplained: false });
         self.context.absences.last_mut().unwrap()
     }
@@ -159,7 +159,7 @@ fn outages(timeline: &SiteTimeline) -> String {
     let second = |at: Wall| ((at.0 - ZERO) / 1000).to_string();
     let mut texts = Vec::new();
     for outage in &timeline.outages {
-        let until = if outage.until == ONGOING { String::new() } else { second(outage.until) };
+        let until = if outage.span().is_ongoing() { String::new() } else { second(outage.until) };
         texts.push(format!("{} {}-{until}", outage.cause, second(outage.from)));
     }
     texts.join(", ")
@@ -617,7 +617,7 @@ fn the_router_is_said_to_have_answered_only_while_it_did() {
 fn a_failure_of_the_name_servers_is_listed_unless_an_outage_explains_it() {
     for (what, steps, expected) in [
         ("by itself", "110 dns, 260 up", vec![span(110, 260)]),
-        ("it goes on", "110 dns", vec![Span { from: at(110), until: ONGOING }]),
+        ("it goes on", "110 dns", vec![Span { from: at(110), until: Wall::ONGOING }]),
         ("with a restart", "110 dns, 125 boot, 130 dns, 400 up", vec![span(110, 400)]),
         ("just before a cut", "110 dns, 130 lan, 200 up", vec![]),
         ("while starting up", "200 boot, 200 dns, 300 up", vec![]),

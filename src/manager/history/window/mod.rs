@@ -37,8 +37,7 @@ use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo};
 use crate::manager::evaluate::own_address::Voter;
 use crate::manager::evaluate::site::{
-    ONGOING, QualitySummary, SiteContext, SiteRecords, SiteTimeline, Verdict, network_faults,
-    trace_during,
+    QualitySummary, SiteContext, SiteRecords, SiteTimeline, Verdict, network_faults, trace_during,
 };
 use crate::manager::evaluate::timeline::{self, StateChange, Timeline, periods_in, restrict};
 use crate::manager::store::agent_state::history_dir;
@@ -215,7 +214,7 @@ impl<C: Statistics> HistoryWindow<C> {
             })?;
 
             // A machine without any records left was in use at most until the next one began.
-            if let Some(last) = deleted.last_mut().filter(|span| span.until == Wall::LAST) {
+            if let Some(last) = deleted.last_mut().filter(|span| span.is_ongoing()) {
                 last.until = stored.oldest()?;
             }
             // Look this up only after the replay, because the manager may delete old records at any
@@ -710,7 +709,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         {
             let last = deleted.iter().rfind(|span| span.overlap(self.scope.window).is_some());
             all.extend(
-                last.filter(|span| span.until < Wall::LAST).map(|span| (agent.clone(), span.until)),
+                last.filter(|span| !span.is_ongoing()).map(|span| (agent.clone(), span.until)),
             );
         }
         all
@@ -1077,7 +1076,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         if self.fleet.agent(agent).is_none() {
             // Don't count the ongoing disconnection of a removed agent as an outage, because the
             // agent is not expected to reconnect.
-            context.absences.retain(|absence| absence.span.until != ONGOING);
+            context.absences.retain(|absence| !absence.span.is_ongoing());
         } else if let Some(built_in) = built_in.filter(|built_in| built_in.name != *agent) {
             // If the manager's own network is down, don't count the resulting disconnection as an
             // outage of this agent. The built-in agent runs on the manager's host, so its timeline

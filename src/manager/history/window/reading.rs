@@ -53,7 +53,7 @@ pub(crate) fn has_deleted_records(data: &Path, period: Span) -> Result<bool> {
 fn last_needed<C: Statistics>(past: &AgentReplay<C>, scope: &Scope) -> Wall {
     let started = scope.catalogue.started();
     if scope.counted.is_some() {
-        Span::ALL.until
+        Wall::ONGOING
     } else if scope.dates_targets && scope.read.until < started && past.lacks_first_result(scope) {
         started
     } else {

@@ -3,9 +3,7 @@
 use super::*;
 use crate::base::json;
 use crate::base::units::format_spaced_length;
-use crate::manager::evaluate::site::{
-    DegradedPeriod, ONGOING, SiteCause, SiteOutage, SiteTimeline,
-};
+use crate::manager::evaluate::site::{DegradedPeriod, SiteCause, SiteOutage, SiteTimeline};
 use crate::manager::history::report::hours::{HourState, grid};
 use crate::manager::history::report::line_findings::LineFindings;
 use crate::model::line::{GatewayQuality, LineEvidence, LineLatency, LineQuality, LossPlace};
@@ -256,7 +254,7 @@ fn an_open_incident_does_not_spread_its_loss_over_clean_minutes() {
     };
     let open_report = |recorded_until: Wall| {
         let mut report = report(1, "UTC", &|at| (at <= recorded_until).then(|| quality(at)));
-        report.sites[0].degraded[0].until = ONGOING;
+        report.sites[0].degraded[0].until = Wall::ONGOING;
         report
     };
     let clean_since = open_report(NOW);

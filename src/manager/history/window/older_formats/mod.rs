@@ -121,7 +121,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             let forgotten_until = self.scope.catalogue.agent_forgotten_until(agent);
             timeline.traces.retain(|trace| Some(trace.at) >= forgotten_until);
             sites.add(*id, timeline, &unarchived);
-            unarchived_of_fleet.extend(unarchived.iter().filter(|span| span.until < Wall::LAST));
+            unarchived_of_fleet.extend(unarchived.iter().filter(|span| !span.is_ongoing()));
         }
 
         let all = Selection::default();

@@ -9,7 +9,7 @@ use super::entry::{Change, Entry, TargetId, TargetState, Traits};
 use super::revisions::{RevisionKind, Rewrite};
 use super::target::{CatalogueTarget, Version};
 use super::windows::ListedWindow;
-use super::{Catalogue, Dated, FORGOTTEN, NEVER, eras};
+use super::{Catalogue, Dated, FORGOTTEN, eras};
 use crate::base::sort::CompactSort;
 use crate::model::config::Settings;
 use crate::model::config::fleet::rules::rules;
@@ -35,7 +35,7 @@ impl Catalogue {
         let clocks = entries.iter().map(|entry| entry.clock);
         catalogue.dated_for = Span {
             from: clocks.clone().filter(|clock| *clock <= now).max().unwrap_or_default(),
-            until: clocks.filter(|clock| *clock > now).min().unwrap_or(NEVER),
+            until: clocks.filter(|clock| *clock > now).min().unwrap_or(Wall::ONGOING),
         };
         entries.shrink_to_fit();
         catalogue.entries = entries;
@@ -104,12 +104,12 @@ impl Catalogue {
             Change::ForgottenGroup(name) => {
                 for index in 0..self.targets.len() {
                     self.forget(index, at, |version| {
-                        version.group.as_ref() == Some(name) && version.span.until != NEVER
+                        version.group.as_ref() == Some(name) && !version.span.is_ongoing()
                     });
                 }
             }
             Change::ForgottenName(name) => {
-                self.forgotten_names.insert(name.clone(), NEVER);
+                self.forgotten_names.insert(name.clone(), Wall::ONGOING);
             }
         }
     }
@@ -118,7 +118,7 @@ impl Catalogue {
     /// target if it is new. `stamp` identifies the edit that made the change.
     fn add_version(&mut self, id: TargetId, state: &TargetState, stamp: Wall, at: Wall) {
         let version = Version {
-            span: Span { from: at, until: NEVER },
+            span: Span { from: at, until: Wall::ONGOING },
             stamp,
             state: state.clone(),
             group: state.traits.group.clone(),

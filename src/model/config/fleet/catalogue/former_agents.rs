@@ -1,14 +1,14 @@
 //! Finds the agents that have left the fleet, for a later `remove --with-data`.
 
 use super::entry::Change;
-use super::{Catalogue, NEVER, eras};
+use super::{Catalogue, eras};
 use crate::model::maintenance::{Pattern, selects_group};
 use crate::model::{Name, Wall};
 
 impl Catalogue {
     /// Iterates over the agents that have left the fleet, and whose names are not in use again.
     pub(crate) fn former_agents(&self) -> impl Iterator<Item = &Name> {
-        self.agents.keys().filter(|agent| self.presence(agent).all(|(span, _)| span.until < NEVER))
+        self.agents.keys().filter(|agent| self.presence(agent).all(|(span, _)| !span.is_ongoing()))
     }
 
     /// Returns whether `agent` last served the groups that `patterns` select, and no other group whose

@@ -18,8 +18,8 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::Catalogue;
 use super::target::{CatalogueTarget, Version};
-use super::{Catalogue, NEVER};
 use crate::base::sort::CompactSort;
 use crate::base::units::HostPort;
 use crate::model::line::{LineEvidence, Trace};
@@ -58,7 +58,7 @@ impl AgentNames {
             names.push((Span { from, until: valid_until }, name));
             from = valid_until;
         }
-        names.push((Span { from, until: NEVER }, current.clone()));
+        names.push((Span { from, until: Wall::ONGOING }, current.clone()));
         AgentNames(names)
     }
 
@@ -343,12 +343,17 @@ impl Matcher {
                 let assumed =
                     catalogue.predates(version.span.from).then_some(Span { until, ..version.span });
                 for span in assumed.into_iter().chain(catalogue.assigned_in(version, &self.agent)) {
-                    all.push(Assignment { target_index, version_index, span, earliest: NEVER });
+                    all.push(Assignment {
+                        target_index,
+                        version_index,
+                        span,
+                        earliest: Wall::ONGOING,
+                    });
                 }
             }
         }
         all.compact_sort_by_key(|assignment| (assignment.span.until, assignment.span.from));
-        let mut earliest = NEVER;
+        let mut earliest = Wall::ONGOING;
         for assignment in all.iter_mut().rev() {
             earliest = earliest.min(assignment.span.from);
             assignment.earliest = earliest;

@@ -54,9 +54,6 @@ pub(crate) use windows::{MaintenancePeriod, Occurrences};
 /// The placeholder name that is shown for every target removed with `remove --with-data`.
 pub(crate) const FORGOTTEN: &str = "forgotten-with-its-data";
 
-/// The end time that is used for a period that is still ongoing.
-const NEVER: Wall = Span::ALL.until;
-
 /// A list of values, each paired with the time at which it took effect, oldest first.
 type Dated<T> = Vec<(Wall, T)>;
 
@@ -94,7 +91,7 @@ pub struct Catalogue {
     /// All maintenance windows, including deleted ones, keyed by ID.
     windows: BTreeMap<u64, ListedWindow>,
     /// The names of agents, groups and receivers that were removed with `remove --with-data`. Each
-    /// maps to the time at which the name was first reused, or to `NEVER`. Data under that name
+    /// maps to the time at which the name was first reused, or to `Wall::ONGOING`. Data under that name
     /// from before that time is hidden.
     forgotten_names: HashMap<Name, Wall>,
     terms: TermsHistory,
@@ -156,7 +153,7 @@ impl Catalogue {
 
     /// Returns when the catalogue began recording which agents probe each target.
     pub(crate) fn started(&self) -> Wall {
-        self.started.unwrap_or(NEVER)
+        self.started.unwrap_or(Wall::ONGOING)
     }
 
     /// Returns whether any target has ever had this name.
@@ -345,7 +342,7 @@ impl Catalogue {
         if version.state.traits.is_paused {
             return Vec::new();
         }
-        let recorded = Span { from: self.started(), until: NEVER };
+        let recorded = Span { from: self.started(), until: Wall::ONGOING };
         let mut spans = Vec::new();
         self.visit_agents(version, |span, agents| {
             let Some(span) = span.overlap(recorded) else { return };
@@ -499,8 +496,9 @@ impl Catalogue {
             }
             let from = self.forgotten_names.get(group).copied().unwrap_or_default();
             let with_agent = eras(Some(members)).filter(|(_, agents)| agents.contains(agent));
-            spans
-                .extend(with_agent.filter_map(|(era, _)| era.overlap(Span { from, until: NEVER })));
+            spans.extend(
+                with_agent.filter_map(|(era, _)| era.overlap(Span { from, until: Wall::ONGOING })),
+            );
         }
         Spans::new(spans)
     }
@@ -536,7 +534,7 @@ impl Catalogue {
     /// Returns since when `agent` has been in `group` and in no other, or `None` if it isn't now.
     pub(crate) fn exclusive_since(&self, agent: &Name, group: &Name) -> Option<Wall> {
         let own = self.membership(&Selection::of_group(group), agent);
-        let mut since = own.iter().next_back().filter(|span| span.until == NEVER)?.from;
+        let mut since = own.iter().next_back().filter(|span| span.is_ongoing())?.from;
         for other in self.groups_with(agent).filter(|other| *other != group) {
             for (era, agents) in eras(self.groups.get(other)) {
                 if agents.contains(agent) {
@@ -544,7 +542,7 @@ impl Catalogue {
                 }
             }
         }
-        (since < NEVER).then_some(since)
+        (since < Wall::ONGOING).then_some(since)
     }
 
     /// Iterates over the agents that a group had during `period`, possibly with repeats.
@@ -557,7 +555,7 @@ impl Catalogue {
 /// Iterates over a history of values, yielding each value with the period in which it applied.
 fn eras<T>(values: Option<&Dated<T>>) -> impl Iterator<Item = (Span, &T)> {
     let values = values.map_or(&[][..], Vec::as_slice);
-    let ends = values.iter().skip(1).map(|(from, _)| *from).chain([NEVER]);
+    let ends = values.iter().skip(1).map(|(from, _)| *from).chain([Wall::ONGOING]);
     values.iter().zip(ends).map(|((from, value), until)| (Span { from: *from, until }, value))
 }
 

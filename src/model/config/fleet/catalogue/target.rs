@@ -3,7 +3,6 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use super::NEVER;
 use super::entry::{TargetId, TargetState};
 use crate::base::units::HostPort;
 use crate::model::maintenance::{Span, TargetAndGroup};
@@ -58,14 +57,14 @@ impl CatalogueTarget {
     pub(super) fn eras(&self) -> impl Iterator<Item = (Span, &Version)> {
         self.versions.iter().enumerate().map(|(index, version)| {
             let from = if index == 0 { Wall(0) } else { version.span.from };
-            let until = self.versions.get(index + 1).map_or(NEVER, |next| next.span.from);
+            let until = self.versions.get(index + 1).map_or(Wall::ONGOING, |next| next.span.from);
             (Span { from, until }, version)
         })
     }
 
     /// Returns whether the target is in the fleet now.
     pub fn is_listed(&self) -> bool {
-        self.latest().span.until == NEVER
+        self.latest().span.is_ongoing()
     }
 
     /// Returns whether all of the target's history was hidden by `remove --with-data`.

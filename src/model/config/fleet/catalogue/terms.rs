@@ -7,7 +7,7 @@ use std::iter::once;
 
 use super::entry::{Change, Terms};
 use super::target::CatalogueTarget;
-use super::{Catalogue, Dated, NEVER};
+use super::{Catalogue, Dated};
 use crate::base::time_zone::{Month, Zone};
 use crate::model::config::Fleet;
 use crate::model::{Goal, Name, TargetGoal, Wall};
@@ -55,7 +55,7 @@ impl TermsHistory {
     pub fn diff(&self, fleet: &Fleet, renamed: &BTreeMap<Name, Name>, changes: &mut Vec<Change>) {
         // The fleet's terms are recorded even if they are empty, to mark when recording began.
         let terms = Terms { zone: fleet.zone.clone(), goal: None };
-        if terms_at(&self.fleet, NEVER) != Some(&terms) {
+        if terms_at(&self.fleet, Wall::ONGOING) != Some(&terms) {
             changes.push(Change::Terms(None, terms));
         }
 
@@ -67,7 +67,7 @@ impl TermsHistory {
             groups.entry(name).or_default();
         }
         for (name, terms) in groups {
-            let recorded = terms_at(self.of_group(renamed.get(name).or(Some(name))), NEVER);
+            let recorded = terms_at(self.of_group(renamed.get(name).or(Some(name))), Wall::ONGOING);
             if recorded.cloned().unwrap_or_default() != terms {
                 changes.push(Change::Terms(Some(name.clone()), terms));
             }

@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
+use super::Catalogue;
 use super::build::dates;
 use super::entry::{
     Change, Entry, Membership, TargetId, TargetState, Traits, TraitsInterner, rule_settings,
 };
 use super::identify::{GroupChange, Identities, check_of, renamed_groups};
-use super::{Catalogue, NEVER};
 use crate::base::memory;
 use crate::model::config::{Fleet, FleetTarget, Settings};
 use crate::model::maintenance::{Maintenance, Pattern, Span, selects_group};
@@ -212,7 +212,7 @@ impl Catalogue {
 
     /// Returns the windows that are in the fleet, with their IDs, and the ID for the next new one.
     pub(super) fn current_windows(&self) -> (Vec<(u64, &Maintenance)>, u64) {
-        let current = self.windows.iter().filter(|(_, known)| known.listed.until == NEVER);
+        let current = self.windows.iter().filter(|(_, known)| known.listed.is_ongoing());
         let current = current.map(|(number, known)| (*number, &*known.window)).collect();
         let next = self.windows.last_key_value().map_or(0, |(last, _)| last.saturating_add(1));
         (current, next)
@@ -291,7 +291,7 @@ impl Catalogue {
                 *history = vec![(Wall(0), Some(member.clone()))];
             }
         }
-        catalogue.windows.retain(|_, window| window.listed.until == NEVER);
+        catalogue.windows.retain(|_, window| window.listed.is_ongoing());
         for window in catalogue.windows.values_mut() {
             window.listed = Span::ALL;
         }
