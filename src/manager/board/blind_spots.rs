@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::Board;
 use super::unassigned::UnassignedTarget;
 use crate::base::units::pluralize;
-use crate::manager::evaluate::blindness::{Blindness, Diagnosis, Evidence, diagnose};
+use crate::manager::evaluate::blindness::{Blindness, Diagnosis, RowEvidence, diagnose};
 use crate::manager::evaluate::layout::RowNo;
 use crate::manager::silences::Cause;
 use crate::model::alert::{self, Condition};
@@ -86,7 +86,7 @@ impl Board {
                 };
                 // A target may take a while to return after its line or its power.
                 let agent = self.agent_of(row);
-                if diagnosis.cause == Blindness::Undecided && self.rows.timelines().is_excused(row)
+                if diagnosis.cause == Blindness::Undecided && self.rows.timelines().is_in_grace(row)
                 {
                     continue;
                 }
@@ -139,7 +139,7 @@ impl Board {
 
     /// Collects the facts needed to diagnose why an agent can't tell a target's state. `index`
     /// identifies the agent-target pair, and `lost_at` is when its state became stale or unknown.
-    fn blindness_evidence(&self, index: RowNo, lost_at: Wall) -> Evidence {
+    fn blindness_evidence(&self, index: RowNo, lost_at: Wall) -> RowEvidence {
         let row = &self.rows[index];
         let agent = self.agent_of(index);
         let state = self.rows.timeline(index).state();
@@ -149,7 +149,7 @@ impl Board {
         } else {
             interval.min(FIRST_PROBE_WITHIN) + row.target.timeout
         };
-        Evidence {
+        RowEvidence {
             state,
             latest: row.latest_probe(state),
             is_away: agent.announced.is(Condition::Away),

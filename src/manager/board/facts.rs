@@ -92,8 +92,8 @@ impl Board {
         }
         facts.condition = self.rows.is_responding(target).and(facts.condition);
         facts.has_failed_dependency = state == State::Unreachable;
-        facts.is_excused =
-            state == State::Unknown && rows.any(|row| self.rows.timelines().is_excused(row));
+        facts.is_in_grace =
+            state == State::Unknown && rows.any(|row| self.rows.timelines().is_in_grace(row));
         self.hide_causes(&mut facts, target, audience, now);
         facts
     }

@@ -92,7 +92,7 @@ use stops::Stops;
 pub(crate) use subject::SubjectIndex;
 pub use targets::PARTIAL_OUTAGE_DELAY;
 pub(crate) use targets::rows_with_other_certificate;
-use targets::{Evidence, Round, Targets};
+use targets::{Round, TargetEvidence, Targets};
 pub(crate) use titles::Names;
 use titles::Titles;
 use unassigned::Unassigned;
@@ -204,7 +204,7 @@ impl Board {
         let rename = |name: &Name| catalogue.current_name(name, named_at);
 
         self.rows.update_timelines(now);
-        self.targets.prepare_for_edit(Evidence { rows: &self.rows, agents: &self.agents });
+        self.targets.prepare_for_edit(TargetEvidence { rows: &self.rows, agents: &self.agents });
         let checks = checks_with_problems(self);
         self.zones = Zones::new(fleet);
         self.minor = minor_subjects(fleet);
@@ -478,11 +478,11 @@ impl Board {
         }
         self.has_unsaved_times |= std::mem::take(&mut self.agents.is_unsaved);
         if std::mem::take(&mut self.is_resuming) {
-            self.targets.resume(Evidence { rows: &self.rows, agents: &self.agents });
+            self.targets.resume(TargetEvidence { rows: &self.rows, agents: &self.agents });
         }
         targets.append(&mut self.targets.take_due(now));
         for target in targets {
-            let evidence = Evidence { rows: &self.rows, agents: &self.agents };
+            let evidence = TargetEvidence { rows: &self.rows, agents: &self.agents };
             let evaluation = self.targets.evaluate(target, Round { evidence, muted, now });
             self.has_unsaved_times |= evaluation.is_unsaved;
             for change in evaluation.changes {
@@ -674,8 +674,8 @@ impl Board {
         self.evidence().agent_of(row)
     }
 
-    fn evidence(&self) -> Evidence<'_> {
-        Evidence { rows: &self.rows, agents: &self.agents }
+    fn evidence(&self) -> TargetEvidence<'_> {
+        TargetEvidence { rows: &self.rows, agents: &self.agents }
     }
 
     /// Returns why `subject` is [`Condition::Gone`], unless it has left the fleet or `audience`.

@@ -86,7 +86,7 @@ pub(crate) enum LatestProbe {
 
 /// The facts needed to diagnose why an agent can't tell whether a target is up or down.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Evidence {
+pub(crate) struct RowEvidence {
     /// The target's state according to this agent alone.
     pub state: State,
     pub latest: LatestProbe,
@@ -120,7 +120,7 @@ pub(crate) struct Diagnosis {
 }
 
 /// Returns why an agent can't tell whether a target is up or down, or `None` if it can.
-pub(crate) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
+pub(crate) fn diagnose(evidence: &RowEvidence) -> Option<Diagnosis> {
     let cause = cause(evidence)?;
     let due = grace_period_end(cause, evidence).max(evidence.lost_at.after(SETTLE_TIME));
     Some(Diagnosis { cause, due })
@@ -129,7 +129,7 @@ pub(crate) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
 /// Returns the reason why the target's state can't be determined from this agent's results, or
 /// `None` if the agent sees the target as up, slow or unreachable. If several reasons apply, the
 /// first match below wins.
-fn cause(evidence: &Evidence) -> Option<Blindness> {
+fn cause(evidence: &RowEvidence) -> Option<Blindness> {
     if matches!(evidence.state, State::Up | State::Slow | State::Unreachable) {
         return None;
     }
@@ -148,7 +148,7 @@ fn cause(evidence: &Evidence) -> Option<Blindness> {
 }
 
 /// Returns when the grace period for `cause` ends, or `Wall(0)` if that cause has none.
-fn grace_period_end(cause: Blindness, evidence: &Evidence) -> Wall {
+fn grace_period_end(cause: Blindness, evidence: &RowEvidence) -> Wall {
     let backlog = evidence.backlog_at.map_or(Wall(0), |at| at.after(RESULT_GRACE));
     // The deadline for a new target's first result. It includes time for the agent to spread out
     // the first probes if many targets are added at once.
@@ -187,8 +187,8 @@ mod tests {
     }
 
     /// A target that is probed every ten seconds, and has had no result since second 1000.
-    fn stale() -> Evidence {
-        Evidence {
+    fn stale() -> RowEvidence {
+        RowEvidence {
             state: State::Stale,
             latest: LatestProbe::Missing,
             is_away: false,
@@ -209,25 +209,25 @@ mod tests {
     #[test]
     fn each_cause_is_excused_for_a_limited_time() {
         use Blindness::*;
-        let unknown = |latest| Evidence { state: State::Unknown, latest, ..stale() };
-        let failing = Evidence { state: State::Down, ..unknown(LatestProbe::Usable) };
+        let unknown = |latest| RowEvidence { state: State::Unknown, latest, ..stale() };
+        let failing = RowEvidence { state: State::Down, ..unknown(LatestProbe::Usable) };
         for (evidence, cause, due) in [
             (stale(), NoResults, 1050),
-            (Evidence { started_at: at(1030), ..stale() }, NoResults, 1090),
-            (Evidence { resumed_at: at(1100), ..stale() }, NoResults, 1160),
-            (Evidence { backlog_at: Some(at(2000)), ..stale() }, NoResults, 2050),
-            (Evidence { is_away: true, ..stale() }, Away, 1035),
-            (Evidence { latest: LatestProbe::Skipped, ..stale() }, Exhausted, 1035),
+            (RowEvidence { started_at: at(1030), ..stale() }, NoResults, 1090),
+            (RowEvidence { resumed_at: at(1100), ..stale() }, NoResults, 1160),
+            (RowEvidence { backlog_at: Some(at(2000)), ..stale() }, NoResults, 2050),
+            (RowEvidence { is_away: true, ..stale() }, Away, 1035),
+            (RowEvidence { latest: LatestProbe::Skipped, ..stale() }, Exhausted, 1035),
             (unknown(LatestProbe::OwnError), CannotProbe, 1035),
             (unknown(LatestProbe::Unresolved), NoNameServer, 1080),
             (unknown(LatestProbe::NoNetwork), NoNetwork, 1113),
             (unknown(LatestProbe::Usable), Undecided, 1113),
             (failing, NoQuorum, 1035),
-            (Evidence { is_uplink_down: true, ..failing }, NoNetwork, 1080),
+            (RowEvidence { is_uplink_down: true, ..failing }, NoNetwork, 1080),
         ] {
             let expected = Diagnosis { cause, due: at(due) };
             assert_eq!(diagnose(&evidence), Some(expected), "{evidence:?}");
         }
-        assert_eq!(diagnose(&Evidence { state: State::Unreachable, ..failing }), None);
+        assert_eq!(diagnose(&RowEvidence { state: State::Unreachable, ..failing }), None);
     }
 }

@@ -146,7 +146,7 @@ impl FleetTimelines {
     }
 
     /// Returns whether a row is failing, but excused until it has had time to return after the line or the LAN.
-    pub(crate) fn is_excused(&self, row: RowNo) -> bool {
+    pub(crate) fn is_in_grace(&self, row: RowNo) -> bool {
         self.excused.contains(&row)
     }
 

@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::evidence::Evidence;
+use super::evidence::NetworkEvidence;
 use super::held::HeldProbe;
 use super::last_time::LastTime;
 use super::observation::Response;
@@ -55,7 +55,7 @@ pub(super) enum Ruling {
 /// Judges probes by what is currently known about the network.
 pub(super) struct Judge<'m> {
     pub state: &'m State,
-    pub evidence: &'m Evidence,
+    pub evidence: &'m NetworkEvidence,
     pub meter: &'m LineMeter,
 }
 

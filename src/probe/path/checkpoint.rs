@@ -8,7 +8,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::evidence::Evidence;
+use super::evidence::NetworkEvidence;
 use super::far_ends::{Answers, FarEnd};
 use super::findings::{Findings, PathSummary};
 use super::older_managers;
@@ -96,7 +96,7 @@ impl Field for Mono {
 /// The parts of the monitor from which a checkpoint is taken.
 pub(super) struct Situation<'m> {
     pub state: &'m State,
-    pub evidence: &'m Evidence,
+    pub evidence: &'m NetworkEvidence,
     pub meter: &'m LineMeter,
     pub summary: PathSummary,
 }
@@ -213,7 +213,7 @@ impl Checkpoint {
     }
 
     /// Passes the saved evidence on, except for the targets, whose indexes aren't known yet.
-    pub(super) fn restore_evidence(&self, evidence: &mut Evidence, now: Mono) {
+    pub(super) fn restore_evidence(&self, evidence: &mut NetworkEvidence, now: Mono) {
         evidence.configure(self.settings());
         for route in &self.routes {
             evidence.restore_route(*route);

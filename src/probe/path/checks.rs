@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::evidence::Evidence;
+use super::evidence::NetworkEvidence;
 use super::held::HeldProbe;
 use super::inquiry::Inquiry;
 use super::last_time::LastTime;
@@ -70,7 +70,7 @@ pub(super) struct Checks {
 impl Checks {
     /// Plans a cross-check of each part of the path that hasn't responded since an unanswered
     /// `probe`.
-    pub fn follow_failure(&mut self, probe: &HeldProbe, evidence: &Evidence) {
+    pub fn follow_failure(&mut self, probe: &HeldProbe, evidence: &NetworkEvidence) {
         if !evidence.lan_answered().happened_since(probe.started) {
             self.wants_lan_check = true;
         }
@@ -82,7 +82,7 @@ impl Checks {
     }
 
     /// Plans a cross-check if the router that `ping` was sent to has just missed too many.
-    pub fn follow_router_ping(&mut self, ping: &HopPing, evidence: &Evidence) {
+    pub fn follow_router_ping(&mut self, ping: &HopPing, evidence: &NetworkEvidence) {
         let routers = evidence.routers(side_of(ping.destination));
         match ping.purpose {
             Purpose::Outer if routers.outer.misses == MISSES_BEFORE_CROSS_CHECK => {
@@ -105,7 +105,7 @@ impl Checks {
         &mut self,
         family: Family,
         state: &State,
-        evidence: &Evidence,
+        evidence: &NetworkEvidence,
         now: Mono,
     ) -> Requests {
         let mut requests = Requests::default();
@@ -141,7 +141,7 @@ impl Checks {
         scope: AddressScope,
         last_failed: usize,
         state: &State,
-        evidence: &Evidence,
+        evidence: &NetworkEvidence,
     ) -> Requests {
         let is_public = scope == AddressScope::Public;
         let planned =
@@ -175,7 +175,7 @@ impl Checks {
     pub fn next_ping_at(
         &self,
         state: &State,
-        evidence: &Evidence,
+        evidence: &NetworkEvidence,
         meter: &LineMeter,
     ) -> Option<Mono> {
         let connection_at =
@@ -188,7 +188,7 @@ impl Checks {
     fn next_connection(
         &self,
         state: &State,
-        evidence: &Evidence,
+        evidence: &NetworkEvidence,
         meter: &LineMeter,
     ) -> Option<Connection> {
         // The routers show when a cut ends, but only a connection shows when a block does.
@@ -214,7 +214,7 @@ impl Checks {
     pub fn take_connection(
         &mut self,
         state: &State,
-        evidence: &Evidence,
+        evidence: &NetworkEvidence,
         meter: &LineMeter,
         now: Mono,
     ) -> Option<HopPing> {
@@ -232,7 +232,7 @@ impl Checks {
     pub fn take_abandoned_ping(
         &mut self,
         state: &State,
-        evidence: &Evidence,
+        evidence: &NetworkEvidence,
         now: Mono,
     ) -> Option<HopPing> {
         if now < self.abandoned_at? {

@@ -3,7 +3,7 @@
 //! [`next_state`] is the entry point. Failures begin in a periodic review, which applies the
 //! [rules](super::rules). They end as soon as an [`Answer`] arrives that reaches far enough.
 
-use super::evidence::{Answer, Evidence, Reach};
+use super::evidence::{Answer, NetworkEvidence, Reach};
 use super::far_ends::TOGETHER;
 use super::inquiry::Inquiry;
 use super::older_managers;
@@ -65,7 +65,7 @@ impl Transition {
 }
 
 /// Returns the state that follows from `state` and the `evidence`.
-pub(super) fn next_state(state: &State, cue: Cue, evidence: &Evidence, now: Mono) -> State {
+pub(super) fn next_state(state: &State, cue: Cue, evidence: &NetworkEvidence, now: Mono) -> State {
     let mut next = *state;
     for part in Part::ALL {
         let current = next[part];
@@ -116,7 +116,7 @@ fn ends(answer: Answer, part: Part, phase: Phase) -> bool {
 
 /// Returns whether no answer could ever end the `phase` of `part`, because the targets that had
 /// stopped have been removed.
-fn is_untestable(part: Part, phase: Phase, evidence: &Evidence, now: Mono) -> bool {
+fn is_untestable(part: Part, phase: Phase, evidence: &NetworkEvidence, now: Mono) -> bool {
     match (phase, part) {
         (Phase::Doubted(_) | Phase::Blocked(_), Part::Line(family)) => {
             !evidence.far_ends().has_failure(family)
@@ -146,7 +146,7 @@ fn recover(part: Part, state: &State, now: Mono) -> PartState {
 
 /// Returns the state of the site's router during a failure. That changes only with a reply, or
 /// after several missed pings.
-fn follow_router(state: &State, evidence: &Evidence) -> Option<Router<Mono>> {
+fn follow_router(state: &State, evidence: &NetworkEvidence) -> Option<Router<Mono>> {
     let since = Part::ALL.into_iter().filter_map(|part| state[part].phase.since()).min()?;
     let found = evidence.main_routers().router(since);
     match state.router {
@@ -159,7 +159,7 @@ fn follow_router(state: &State, evidence: &Evidence) -> Option<Router<Mono>> {
 
 /// Applies the rules to the LAN. It is suspected if it would be down without any further response.
 /// Once it is down, only an answer changes that.
-fn review_lan(state: &State, evidence: &Evidence, now: Mono) -> Phase {
+fn review_lan(state: &State, evidence: &NetworkEvidence, now: Mono) -> Phase {
     if let Phase::Down(fault) = state[Part::Lan].phase {
         return Phase::Down(fault);
     }
@@ -177,7 +177,7 @@ fn review_lan(state: &State, evidence: &Evidence, now: Mono) -> Phase {
 }
 
 /// Applies the rules to the line, or to one `family` of it.
-fn review_line(family: Family, state: &State, evidence: &Evidence, now: Mono) -> PartState {
+fn review_line(family: Family, state: &State, evidence: &NetworkEvidence, now: Mono) -> PartState {
     let part = Part::Line(family);
     let mut next = PartState { awaited: None, ..state[part] };
     // Unlike a doubt or a fault, a suspicion has to be raised again by each review.

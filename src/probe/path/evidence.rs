@@ -1,7 +1,7 @@
 //! Everything that the agent has observed about its network. Recording an observation decides
 //! nothing.
 //!
-//! Only the methods of [`Evidence`] change it. Other modules get shared references to its parts.
+//! Only the methods of [`NetworkEvidence`] change it. Other modules get shared references to its parts.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -82,7 +82,7 @@ pub(super) struct ReviewInput {
 }
 
 #[derive(Debug)]
-pub(super) struct Evidence {
+pub(super) struct NetworkEvidence {
     surroundings: Surroundings,
     settings: LineSettings,
 
@@ -102,9 +102,9 @@ pub(super) struct Evidence {
 }
 
 /// Setting up, and continuing after a restart.
-impl Evidence {
-    pub fn new(surroundings: Surroundings) -> Evidence {
-        Evidence {
+impl NetworkEvidence {
+    pub fn new(surroundings: Surroundings) -> NetworkEvidence {
+        NetworkEvidence {
             surroundings,
             settings: LineSettings::default(),
             peers: Peers::default(),
@@ -169,7 +169,7 @@ impl Evidence {
 }
 
 /// Recording observations.
-impl Evidence {
+impl NetworkEvidence {
     /// Records a probe. Also returns its address, unless it says nothing about the agent's network.
     pub fn record_probe(&mut self, probe: &Observation, now: Mono) -> (Update, Option<Address>) {
         let Some(peer) = self.peers.target_mut(probe.target) else {
@@ -363,7 +363,7 @@ impl Evidence {
 }
 
 /// Discarding the failures that a verdict has explained.
-impl Evidence {
+impl NetworkEvidence {
     /// Discards what the failure that ended with this `recovery` has caused. `state` is the new
     /// one.
     pub fn record_recovery(&mut self, recovery: Recovery, state: &State, now: Mono) {
@@ -430,7 +430,7 @@ impl Evidence {
 }
 
 /// Pinging the routers.
-impl Evidence {
+impl NetworkEvidence {
     /// Pings the routers as often as the most frequent target, which has this `interval`.
     pub fn set_shortest_interval(&mut self, interval: Duration) {
         for routers in &mut self.routers {
@@ -536,7 +536,7 @@ impl Evidence {
 }
 
 /// Reading the evidence.
-impl Evidence {
+impl NetworkEvidence {
     pub fn surroundings(&self) -> &Surroundings {
         &self.surroundings
     }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::evidence::Evidence;
+use super::evidence::NetworkEvidence;
 use super::state::{Fault, Interruption, LINE, Part, Phase, State};
 use crate::base::units::Family;
 use crate::model::line::{LineAddresses, LineSettings};
@@ -104,7 +104,7 @@ impl Reporter {
     }
 
     /// Derives the findings from `state`. If `is_guessing` is `None`, it keeps its value.
-    pub fn update(&mut self, state: &State, evidence: &Evidence, is_guessing: Option<bool>) {
+    pub fn update(&mut self, state: &State, evidence: &NetworkEvidence, is_guessing: Option<bool>) {
         self.findings = Findings {
             lan: state[Part::Lan].phase.fault(),
             line: state[LINE].phase.fault(),
@@ -163,7 +163,7 @@ impl Reporter {
 
 /// Returns the doubt that a manager has to settle. One about the whole line comes first if it has
 /// evidence or includes the manager, and otherwise one about a single family does.
-fn doubt_to_report(state: &State, evidence: &Evidence) -> Option<Doubt<Mono>> {
+fn doubt_to_report(state: &State, evidence: &NetworkEvidence) -> Option<Doubt<Mono>> {
     match state[LINE].phase {
         Phase::Blocked(_) | Phase::Down(_) => None,
         Phase::Doubted(whole) if whole.evidence.is_some() || whole.manager => Some(whole),
@@ -174,7 +174,7 @@ fn doubt_to_report(state: &State, evidence: &Evidence) -> Option<Doubt<Mono>> {
 
 /// Returns the doubt about a dead family, from the time at which it first made a target fail. There
 /// is none to report while all targets fall back to the other family.
-fn doubt_about_family(state: &State, evidence: &Evidence) -> Option<Doubt<Mono>> {
+fn doubt_about_family(state: &State, evidence: &NetworkEvidence) -> Option<Doubt<Mono>> {
     let family = state.dead_family()?;
     let doubt = state[Part::Line(family)].phase.doubt()?;
     let first_failure = evidence.far_ends().first_victim(family, doubt.since)?;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::evidence::Evidence;
+use super::evidence::NetworkEvidence;
 use super::facts::{Context, LineFacts, Reference};
 use super::far_ends::TOGETHER;
 use super::last_time::LastTime;
@@ -24,7 +24,7 @@ pub(super) struct Inquiry<'m> {
     /// See [`PartState::other_responded_at`](super::state::PartState::other_responded_at).
     pub other_responded_at: Option<Mono>,
     family: Family,
-    evidence: &'m Evidence,
+    evidence: &'m NetworkEvidence,
     state: &'m State,
     /// See [`routers_for`].
     routers: Vec<&'m ReferencePoints>,
@@ -36,7 +36,7 @@ impl<'m> Inquiry<'m> {
     pub fn open(
         family: Family,
         state: &'m State,
-        evidence: &'m Evidence,
+        evidence: &'m NetworkEvidence,
         now: Mono,
     ) -> Option<Inquiry<'m>> {
         if !evidence.far_ends().has_failure(family) || state.is_cut_off(AddressScope::Public) {
@@ -199,7 +199,7 @@ impl<'m> Inquiry<'m> {
 fn routers_for<'m>(
     family: Family,
     state: &State,
-    evidence: &'m Evidence,
+    evidence: &'m NetworkEvidence,
 ) -> Vec<&'m ReferencePoints> {
     let mut found = Vec::new();
     for side in [evidence.main_side(), other_side(evidence.main_side())] {

@@ -65,7 +65,7 @@ pub(crate) use checkpoint::Checkpoint;
 use checkpoint::{Saver, Situation};
 use checks::{Checks, Requests};
 use decision::{Cue, Transition};
-use evidence::{Evidence, Novelty, Reach, ReviewInput, Update};
+use evidence::{NetworkEvidence, Novelty, Reach, ReviewInput, Update};
 pub(crate) use far_ends::is_web_port;
 use findings::Reporter;
 pub(crate) use findings::{Findings, PathSummary};
@@ -116,7 +116,7 @@ pub(crate) enum Action<T> {
 /// `T` is a probe result.
 #[derive(Debug)]
 pub(crate) struct PathMonitor<T> {
-    evidence: Evidence,
+    evidence: NetworkEvidence,
     state: State,
     /// See [`PathSummary::is_known`].
     is_known: bool,
@@ -144,7 +144,7 @@ impl<T> PathMonitor<T> {
     /// Creates a monitor without targets, which only pings the addresses within `reach`.
     pub fn new(reach: AddressFilter, is_own_address: fn(IpAddr) -> bool) -> PathMonitor<T> {
         PathMonitor {
-            evidence: Evidence::new(Surroundings::new(reach, is_own_address)),
+            evidence: NetworkEvidence::new(Surroundings::new(reach, is_own_address)),
             state: State::default(),
             is_known: false,
             review: Throttled::default(),

@@ -1,7 +1,7 @@
 //! Chooses which of the monitor's observations are samples of the line's
 //! [quality](crate::probe::quality), and passes them to the meter.
 
-use super::evidence::Evidence;
+use super::evidence::NetworkEvidence;
 use super::observation::{Contact, Observation, Response};
 use super::surroundings::{Address, Surroundings};
 use crate::model::{Mono, micros};
@@ -45,7 +45,7 @@ pub(super) fn add_contact(
     meter: &mut LineMeter,
     contact: Contact,
     address: Address,
-    evidence: &Evidence,
+    evidence: &NetworkEvidence,
     now: Mono,
 ) {
     let surroundings = evidence.surroundings();

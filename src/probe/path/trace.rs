@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::evidence::Evidence;
+use super::evidence::NetworkEvidence;
 use super::state::{LINE, State};
 use crate::base::units::AddressScope;
 use crate::model::Mono;
@@ -59,7 +59,7 @@ pub(super) struct Tracer {
 
 /// Returns whether the traces of targets have to wait. They may have failed because of the line,
 /// whose own trace should not queue behind theirs.
-pub(super) fn has_line_priority(state: &State, evidence: &Evidence, now: Mono) -> bool {
+pub(super) fn has_line_priority(state: &State, evidence: &NetworkEvidence, now: Mono) -> bool {
     let is_recovering = state[LINE].recovered_at.is_some_and(|at| now.since(at) < RETURNS_WITHIN);
     is_recovering
         || state.is_cut_off(AddressScope::Public)
@@ -83,7 +83,7 @@ impl Tracer {
 
     /// Requests a trace for a fault or degradation of the line, preferably along the route of the
     /// router pings.
-    pub fn request_line(&mut self, evidence: &Evidence) {
+    pub fn request_line(&mut self, evidence: &NetworkEvidence) {
         let destination =
             evidence.main_routers().destination.or_else(|| evidence.pingable_peers().next());
         if let Some(destination) = destination {
@@ -92,7 +92,7 @@ impl Tracer {
     }
 
     /// Requests a trace for a target that has stopped responding, unless it is in the LAN.
-    pub fn request_target(&mut self, target: usize, evidence: &Evidence) {
+    pub fn request_target(&mut self, target: usize, evidence: &NetworkEvidence) {
         let Some(address) = evidence.peers().target(target).and_then(|peer| peer.address) else {
             return;
         };
@@ -107,7 +107,7 @@ impl Tracer {
         &mut self,
         mut path: TracedPath,
         state: &State,
-        evidence: &Evidence,
+        evidence: &NetworkEvidence,
         is_degraded: bool,
     ) -> Option<TracedPath> {
         if let Some(line) = path.subjects.iter().position(|subject| *subject == Subject::Line) {

@@ -19,7 +19,7 @@ use crate::model::maintenance::Span;
 
 /// What the agents have delivered so far.
 #[derive(Clone, Copy)]
-pub(crate) struct Evidence<'a> {
+pub(crate) struct TargetEvidence<'a> {
     pub rows: &'a Rows,
     pub agents: &'a Agents,
 }
@@ -27,12 +27,12 @@ pub(crate) struct Evidence<'a> {
 /// The inputs of an evaluation round.
 #[derive(Clone, Copy)]
 pub(crate) struct Round<'a> {
-    pub evidence: Evidence<'a>,
+    pub evidence: TargetEvidence<'a>,
     pub muted: &'a Muted<'a>,
     pub now: Wall,
 }
 
-impl<'a> Evidence<'a> {
+impl<'a> TargetEvidence<'a> {
     pub fn agent_of(&self, row: RowNo) -> &'a LiveAgent {
         &self.agents[self.rows.agent_of(row)]
     }

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use super::{Evidence, LiveTarget, Round};
+use super::{LiveTarget, Round, TargetEvidence};
 use crate::manager::board::rows::LiveRow;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
@@ -178,7 +178,7 @@ impl LiveTarget {
     }
 }
 
-impl Evidence<'_> {
+impl TargetEvidence<'_> {
     /// Returns the outage of `target` that has lasted `since` that time, and was `noticed_at` another.
     pub(super) fn ongoing_outage(
         &self,

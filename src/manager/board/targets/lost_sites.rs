@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::certainty::{Evidence, Round, is_revealed};
+use super::certainty::{Round, TargetEvidence, is_revealed};
 use super::excuses::latest_results;
 use crate::base::units::AddressScope;
 use crate::manager::board::outages::FinishedOutages;
@@ -124,7 +124,7 @@ impl LostSites {
     /// and that loss is still to be announced.
     pub fn left_behind_at(
         &self,
-        evidence: Evidence<'_>,
+        evidence: TargetEvidence<'_>,
         target: TargetNo,
         audience: &Selection,
     ) -> Option<Wall> {
@@ -146,7 +146,7 @@ impl LostSites {
     /// Summarises the losses of the sites in `audience` for the gate.
     pub fn facts(
         &self,
-        evidence: Evidence<'_>,
+        evidence: TargetEvidence<'_>,
         target: TargetNo,
         audience: &Selection,
         now: Wall,
@@ -319,7 +319,7 @@ fn site_row(rows: &Rows, target: TargetNo, agent: &Name) -> Option<RowNo> {
 }
 
 /// Returns whether the loss of the target in `row` would wake people.
-fn is_urgent(evidence: Evidence<'_>, row: RowNo) -> bool {
+fn is_urgent(evidence: TargetEvidence<'_>, row: RowNo) -> bool {
     let agent = evidence.agent_of(row);
     is_needed(evidence.rows, row) && agent.urgent != Some(false) && agent.muted.is_none()
 }
@@ -343,7 +343,10 @@ fn is_muted(round: Round<'_>, row: RowNo, at: Wall) -> bool {
 }
 
 /// Collects the timelines that show when the failures in `row` were the site's own.
-fn collect_timelines(Evidence { rows, agents }: Evidence<'_>, row: RowNo) -> SiteRow<'_> {
+fn collect_timelines(
+    TargetEvidence { rows, agents }: TargetEvidence<'_>,
+    row: RowNo,
+) -> SiteRow<'_> {
     let target = rows.target_of(row);
     let parents =
         rows.layout().parents(target).filter_map(|parent| site_row(rows, parent, &rows[row].agent));
@@ -358,7 +361,7 @@ fn collect_timelines(Evidence { rows, agents }: Evidence<'_>, row: RowNo) -> Sit
 
 /// Collects the facts about the failure of `row` for the gate.
 fn new_loss(
-    evidence: Evidence<'_>,
+    evidence: TargetEvidence<'_>,
     row: RowNo,
     from: Option<Wall>,
     has_lost_dependency: bool,
@@ -431,7 +434,7 @@ mod tests {
         /// Returns whether there is anything new to save.
         fn update(&mut self) -> bool {
             let evidence =
-                Evidence { rows: &self.play.board.rows, agents: &self.play.board.agents };
+                TargetEvidence { rows: &self.play.board.rows, agents: &self.play.board.agents };
             let all = [Pattern::any()];
             let muted = Muted::always(self.play.muted, &all);
             let round = Round { evidence, muted: &muted, now: at(self.second) };
@@ -440,7 +443,7 @@ mod tests {
 
         fn facts(&self) -> Facts {
             let evidence =
-                Evidence { rows: &self.play.board.rows, agents: &self.play.board.agents };
+                TargetEvidence { rows: &self.play.board.rows, agents: &self.play.board.agents };
             self.lost.facts(evidence, TargetNo(0), &Selection::default(), at(self.second))
         }
 

@@ -24,7 +24,7 @@ use crate::model::config::FORGOTTEN;
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
 
-pub(super) use certainty::{Evidence, Round};
+pub(super) use certainty::{Round, TargetEvidence};
 use live_target::Evaluation;
 pub(super) use live_target::LiveTarget;
 pub use partial_outage::PARTIAL_OUTAGE_DELAY;
@@ -70,7 +70,7 @@ impl Index<TargetNo> for Targets {
 impl Targets {
     /// Records which outages each target has before an edit, to tell them from those that the edit
     /// reveals. The timelines of `evidence` must be up to date.
-    pub fn prepare_for_edit(&mut self, evidence: Evidence<'_>) {
+    pub fn prepare_for_edit(&mut self, evidence: TargetEvidence<'_>) {
         for (index, target) in self.all().zip(&mut self.targets) {
             target.before_edit.get_or_insert_with(|| evidence.possible_outages(index));
             target.is_edited = target.announced.has_problem();
@@ -158,7 +158,7 @@ impl Targets {
     /// The saved outages can't tell, because the history may have other times by now, for example
     /// after the clock was corrected. So an outage counts only if it reaches into records that were
     /// not evaluated yet, or if these may have confirmed its end.
-    pub fn resume(&mut self, evidence: Evidence<'_>) {
+    pub fn resume(&mut self, evidence: TargetEvidence<'_>) {
         let rows = evidence.rows;
         for (index, target) in self.all().zip(&mut self.targets) {
             let mut periods = Vec::new();
@@ -235,7 +235,7 @@ impl Targets {
     }
 
     /// Returns whether any target may have an outage that waits for older results.
-    pub fn awaits_backlog(&self, evidence: Evidence<'_>, now: Wall) -> bool {
+    pub fn awaits_backlog(&self, evidence: TargetEvidence<'_>, now: Wall) -> bool {
         self.unsettled.iter().any(|target| evidence.has_backlog(*target, now))
     }
 
@@ -317,7 +317,7 @@ mod tests {
         if let Some(saved) = saved {
             targets.restore(&rows, saved, Name::clone);
         }
-        let evidence = Evidence { rows: &rows, agents: &agents_of(&fleet) };
+        let evidence = TargetEvidence { rows: &rows, agents: &agents_of(&fleet) };
         let now = at(10 * results.len() as u64);
         targets.evaluate(TargetNo(0), Round { evidence, muted: &Muted::never(), now }).changes
     }

@@ -28,7 +28,7 @@ const LARGE_CORRECTION_MS: u64 = 60_000;
 const UNMATCHED_MAX: usize = 20;
 
 /// What is known about a history now.
-pub(crate) struct Evidence<'e> {
+pub(crate) struct HistoryEvidence<'e> {
     pub inventory: Inventory,
     pub clocks: &'e Clocks,
     pub state: &'e AgentState,
@@ -126,7 +126,7 @@ impl Sources {
 
     /// Completes the sources after the last record. `kept` has those of an earlier version of the day, if
     /// a part of it was taken over.
-    pub fn finish(&mut self, day: Span, evidence: &Evidence<'_>, kept: Option<Sources>) {
+    pub fn finish(&mut self, day: Span, evidence: &HistoryEvidence<'_>, kept: Option<Sources>) {
         self.stretches.extend(kept.unwrap_or_default().stretches);
         let context = self.context(day);
         self.stretches.retain(|stretch| stretch.span.overlap(context).is_some());
@@ -174,8 +174,8 @@ impl Sources {
     }
 
     /// Returns a checksum of each decision of the manager that affects the day.
-    fn current_decisions(&self, day: Span, evidence: &Evidence<'_>) -> Vec<u64> {
-        let Evidence { state, catalogue, .. } = evidence;
+    fn current_decisions(&self, day: Span, evidence: &HistoryEvidence<'_>) -> Vec<u64> {
+        let HistoryEvidence { state, catalogue, .. } = evidence;
         let mut texts = Vec::new();
         for verdict in &state.verdicts {
             // A doubt is dated by the agent's clock.
@@ -216,7 +216,7 @@ impl Sources {
     }
 
     /// Returns the part of `day` for which the archive is still the best evidence.
-    pub fn valid_part(&self, day: Span, evidence: &Evidence<'_>) -> Spans {
+    pub fn valid_part(&self, day: Span, evidence: &HistoryEvidence<'_>) -> Spans {
         let whole = Spans::new(vec![day]);
         let backlog = self.backlog(day, &evidence.inventory);
         let recorded = Spans::new(self.stretches.iter().map(|stretch| stretch.span).collect());
@@ -328,9 +328,9 @@ mod tests {
             History { segments, ..History::default() }
         }
 
-        fn evidence<'e>(&'e self, clocks: &'e Clocks) -> Evidence<'e> {
+        fn evidence<'e>(&'e self, clocks: &'e Clocks) -> HistoryEvidence<'e> {
             let inventory = Inventory { segments: self.segments.clone() };
-            Evidence { inventory, clocks, state: &self.state, catalogue: &self.catalogue }
+            HistoryEvidence { inventory, clocks, state: &self.state, catalogue: &self.catalogue }
         }
 
         fn archive(&self) -> Sources {

@@ -7,7 +7,7 @@ use crate::base::error::{Error, Result};
 use crate::manager::evaluate::site::SiteTimeline;
 use crate::manager::history::archive::day::{ArchivedDay, DaySite, Header};
 use crate::manager::history::archive::site::ArchivedSite;
-use crate::manager::history::archive::sources::{Evidence, Sources};
+use crate::manager::history::archive::sources::{HistoryEvidence, Sources};
 use crate::manager::history::scope::Scope;
 use crate::manager::history::statistics::ProbeCounts;
 use crate::manager::history::window::HistoryWindow;
@@ -26,7 +26,7 @@ impl Pass<'_> {
     pub(super) fn compute(
         &self,
         history: &StoredHistory<'_>,
-        evidence: &Evidence<'_>,
+        evidence: &HistoryEvidence<'_>,
         day: Day,
         kept: Option<Header>,
     ) -> Result<Option<ArchivedDay>> {

@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::archive::day::{ArchivedDay, Header};
-use super::archive::sources::Evidence;
+use super::archive::sources::HistoryEvidence;
 use super::window::reading::{StoredHistory, histories};
 use super::window::{OlderFiles, has_deleted_records};
 use crate::base::error::Result;
@@ -239,7 +239,7 @@ impl Pass<'_> {
     fn progress(
         &self,
         history: &StoredHistory<'_>,
-        evidence: &Evidence<'_>,
+        evidence: &HistoryEvidence<'_>,
         successor: Option<Id>,
     ) -> Result<Option<Progress>> {
         let Some(mut delivered_until) = evidence.inventory.delivered_until(self.now) else {
@@ -273,7 +273,7 @@ impl Pass<'_> {
     fn update_day(
         &self,
         history: &StoredHistory<'_>,
-        evidence: &Evidence<'_>,
+        evidence: &HistoryEvidence<'_>,
         day: Day,
     ) -> Result<Option<Change>> {
         let mut change = Change::Added;

@@ -6,7 +6,7 @@ use super::agent_rows::AgentReplay;
 use crate::base::error::Result;
 use crate::base::sort::CompactSort;
 use crate::manager::history::archive::day::{ArchivedDay, Header};
-use crate::manager::history::archive::sources::Evidence;
+use crate::manager::history::archive::sources::HistoryEvidence;
 use crate::manager::history::scope::Scope;
 use crate::manager::history::statistics::Statistics;
 use crate::manager::store::agent_state::{AgentState, history_dir};
@@ -92,9 +92,9 @@ impl<'d> StoredHistory<'d> {
         })
     }
 
-    pub fn evidence<'e>(&'e self, catalogue: &'e Catalogue) -> Result<Evidence<'e>> {
+    pub fn evidence<'e>(&'e self, catalogue: &'e Catalogue) -> Result<HistoryEvidence<'e>> {
         let inventory = Inventory::read(&self.dir, &self.clocks)?;
-        Ok(Evidence { inventory, clocks: &self.clocks, state: &self.state, catalogue })
+        Ok(HistoryEvidence { inventory, clocks: &self.clocks, state: &self.state, catalogue })
     }
 
     /// Reads what `scope` needs. The records that are replayed are also passed to `on_record`.
@@ -172,7 +172,7 @@ impl<'d> StoredHistory<'d> {
         let needed = Span { until: last_needed(past, scope), ..scope.read };
         let mut unarchived = Spans::new(vec![needed]);
         let mut uncounted_from = None;
-        if let Some(Evidence { inventory, .. }) = &evidence {
+        if let Some(HistoryEvidence { inventory, .. }) = &evidence {
             let described = inventory.described(None);
             let mut gaps = Vec::from(unarchived.without(&past.archived));
             gaps.retain(|gap| gap.until == needed.until || described.within(*gap).next().is_some());
@@ -209,7 +209,7 @@ impl<'d> StoredHistory<'d> {
         past: &mut AgentReplay<C>,
         day: ArchivedDay,
         scope: &Scope,
-        evidence: &Evidence<'_>,
+        evidence: &HistoryEvidence<'_>,
         now: Wall,
     ) -> Result<()> {
         let Header { span, ref sources, .. } = day.header;

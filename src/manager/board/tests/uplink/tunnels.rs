@@ -153,7 +153,7 @@ fn a_server_is_excused_for_as_long_as_its_tunnel() {
         let rows = &estate.board.rows;
         let erp = rows.find_target(&name("erp")).unwrap();
         let row = rows.of_target(erp).find(|row| rows[*row].agent == name("north")).unwrap();
-        assert_eq!(rows.timelines().is_excused(row), is_excused, "{}", estate.transcript);
+        assert_eq!(rows.timelines().is_in_grace(row), is_excused, "{}", estate.transcript);
     }
 }
 
