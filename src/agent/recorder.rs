@@ -66,6 +66,58 @@ struct LatestResult {
     tls: Option<Box<(Tls, Mono)>>,
 }
 
+impl LatestResult {
+    /// Makes `sample`, which has the sequence number `seq`, the start of a streak. `undecided` counts it too.
+    fn new(
+        target: &Arc<Target>,
+        sample: Sample,
+        seq: u64,
+        undecided: u8,
+        started: Mono,
+    ) -> LatestResult {
+        LatestResult {
+            target: Arc::clone(target),
+            at: sample.at,
+            us: sample.us,
+            since: sample.at,
+            notable: seq,
+            unsettled: if sample.ok() { 0 } else { UNSETTLED_RESULTS },
+            failure: sample.failure.map(Box::new),
+            undecided: undecided.saturating_sub(1),
+            tls: sample.tls.map(|tls| Box::new((*tls, started))),
+        }
+    }
+
+    /// Continues the streak of the `previous` result, or marks this one as a change.
+    fn continue_streak(&mut self, previous: &LatestResult) {
+        // If a real failure follows the initial wait, its downtime must not include that wait.
+        // A heartbeat can wait a year for its first check-in, so another failure starts a new state.
+        let has_new_reason = self.target.kind.is_heartbeat()
+            && previous.failure.as_ref().map(|failure| failure.why)
+                != self.failure.as_ref().map(|failure| failure.why);
+        if previous.failure.is_some() != self.failure.is_some() || has_new_reason {
+            self.unsettled = UNSETTLED_RESULTS;
+            return;
+        }
+        self.since = previous.since;
+        self.unsettled = previous.unsettled.saturating_sub(1);
+        if previous.unsettled == 0 {
+            self.notable = previous.notable;
+        }
+    }
+
+    /// Removes the TLS details from the next `sample` if they are unchanged and were recorded recently, or
+    /// are incomplete.
+    fn omit_known_tls(&self, sample: &mut Sample, started: Mono) {
+        let Some((recorded, recorded_at)) = self.tls.as_deref() else { return };
+        let has_failed = !sample.ok();
+        sample.tls.take_if(|tls| {
+            (**tls == *recorded && started.since(*recorded_at) < REPEAT_INTERVAL)
+                || (has_failed && tls.may_hide(recorded, sample.at))
+        });
+    }
+}
+
 #[derive(Default)]
 struct LatestResults {
     rows: HashMap<Name, LatestResult>,
@@ -184,82 +236,66 @@ impl Recorder {
     /// the probe's start on the monotonic clock.
     pub fn record_result(&self, target: &Arc<Target>, mut sample: Sample, started: Mono) {
         let mut table = lock(&self.table);
-        let has_host_name = target.address.literal().is_none() && !target.kind.is_heartbeat();
-        if sample.is_unresolved() && has_host_name {
-            let since = *table.unresolved.entry(target.name.clone()).or_insert(started);
-            let is_persistent = clock::mono().since(since) >= UNRESOLVED_AFTER;
-            self.record_lookups(&mut table, is_persistent.then_some(since));
-        } else if !table.unresolved.is_empty() {
-            table.unresolved.remove(&target.name);
-            self.record_lookups(&mut table, None);
-        }
+        self.follow_lookups(&mut table, target, &sample, started);
         table.log_if_newly_unchecked(&sample, started);
         // This must come last, because the records above may use a later setting of the clock.
         self.record_clock_if_stepped(&mut table, sample.at, started);
 
-        // Omit TLS details that are unchanged and were recorded recently, or that are incomplete.
         let table = &mut *table;
-        let mut row = table.rows.get_mut(&target.name);
-        if let Some((recorded, recorded_at)) = row.as_ref().and_then(|latest| latest.tls.as_deref())
-        {
-            let has_failed = !sample.ok();
-            sample.tls.take_if(|tls| {
-                (**tls == *recorded && started.since(*recorded_at) < REPEAT_INTERVAL)
-                    || (has_failed && tls.may_hide(recorded, sample.at))
-            });
+        let row = table.rows.get_mut(&target.name);
+        if let Some(row) = &row {
+            row.omit_known_tls(&mut sample, started);
         }
-
-        let at = sample.at;
         let undecided = match &row {
             Some(row) if !table.routine.may_change_speed(row.us, &sample) => row.undecided,
             _ => results_to_confirm(target),
         };
         let trend = trend_of(&sample, row.as_deref(), undecided);
         let patience = table.routine.patience(&sample, trend, target, started, clock::mono());
+        let at = sample.at;
         let body = Body::Result(sample);
         let seq = self.spool.push_within(at, &body, patience);
         let Body::Result(sample) = body else {
             return;
         };
 
-        let previous_tls = row.as_mut().and_then(|previous| previous.tls.take());
-        // The manager forgets the certificate after such a result, so it must be recorded again.
-        let previous_tls =
-            previous_tls.filter(|_| target.script.has_tls() || !sample.succeeded_without_tls());
-        let has_failed = sample.failure.is_some();
-        let mut latest = LatestResult {
-            target: Arc::clone(target),
-            at,
-            us: sample.us,
-            since: at,
-            notable: seq,
-            failure: sample.failure.map(Box::new),
-            unsettled: if has_failed { UNSETTLED_RESULTS } else { 0 },
-            undecided: undecided.saturating_sub(1),
-            tls: sample.tls.map(|tls| Box::new((*tls, started))).or(previous_tls),
-        };
-        let Some(previous) = row else {
-            table.rows.insert(target.name.clone(), latest);
-            table.add_notable(seq, &target.name);
-            return;
-        };
-        // If a real failure follows the initial wait, its downtime must not include that wait.
-        // A heartbeat can wait a year for its first check-in, so another failure starts a new state.
-        let has_new_reason = target.kind.is_heartbeat()
-            && previous.failure.as_ref().map(|failure| failure.why)
-                != latest.failure.as_ref().map(|failure| failure.why);
-        if previous.failure.is_some() != has_failed || has_new_reason {
-            latest.unsettled = UNSETTLED_RESULTS;
-        } else {
-            latest.since = previous.since;
-            latest.unsettled = previous.unsettled.saturating_sub(1);
-            if previous.unsettled == 0 {
-                latest.notable = previous.notable;
+        // The manager forgets the certificate after a success without TLS, so it must be recorded again.
+        let keeps_tls = target.script.has_tls() || !sample.succeeded_without_tls();
+        let mut latest = LatestResult::new(target, sample, seq, undecided, started);
+        let is_notable = match row {
+            Some(previous) => {
+                latest.tls = latest.tls.or(previous.tls.take().filter(|_| keeps_tls));
+                latest.continue_streak(previous);
+                *previous = latest;
+                previous.notable == seq
             }
-        }
-        *previous = latest;
-        if previous.notable == seq {
+            None => {
+                table.rows.insert(target.name.clone(), latest);
+                true
+            }
+        };
+        if is_notable {
             table.add_notable(seq, &target.name);
+        }
+    }
+
+    /// Notes whether the name of `target` was resolved for `sample`, and records a failure of the name servers
+    /// once it has lasted.
+    fn follow_lookups(
+        &self,
+        table: &mut LatestResults,
+        target: &Target,
+        sample: &Sample,
+        started: Mono,
+    ) {
+        let has_host_name = target.address.literal().is_none() && !target.kind.is_heartbeat();
+        if sample.is_unresolved() && has_host_name {
+            let since = *table.unresolved.entry(target.name.clone()).or_insert(started);
+            let is_persistent = clock::mono().since(since) >= UNRESOLVED_AFTER;
+            self.record_lookups(table, is_persistent.then_some(since));
+        } else if !table.unresolved.is_empty() {
+            table.unresolved.remove(&target.name);
+            self.record_lookups(table, None);
         }
     }
 
