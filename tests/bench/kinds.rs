@@ -62,8 +62,13 @@ pub fn ping(_: &Dir, table: &mut Table) {
 /// The CPU time of a ping probe, compared with a loop that only runs `ping`, and with two programs
 /// that have ICMP sockets of their own.
 fn ping_cost(table: &mut Table) {
+    for program in [BLACKBOX, "fping"] {
+        if Command::new(program).arg("--version").output().is_err() {
+            return eprintln!("ping: skipped, as there is no {program}");
+        }
+    }
     let [agent_us, loop_us, blackbox_us, fping_us] = measure_in_namespace(MEASURE_COST)[..] else {
-        return eprintln!("ping: skipped, as it needs {BLACKBOX}, fping and a network namespace");
+        return eprintln!("ping: skipped, as it needs ip and a network namespace");
     };
     add_ratio(table, "ping: the agent, to a loop that runs ping", 1.0, [agent_us, loop_us]);
     // These depend on what it costs this machine to start a process.
