@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use super::check::wall;
 use super::site::{Outcome, Site};
 use super::world::{Hop, Loss, Object, World, second};
 use crate::model::alert::{AlertEvent, Condition, Subject};
@@ -59,6 +60,9 @@ fn check(server: Object, add_trouble: impl Fn(&mut World, &mut SeededRng)) {
         let mut subjects = outcome.alerts.iter().map(|(_, event)| &event.subject);
         assert!(subjects.all(|subject| matches!(subject, Subject::Target(_))), "{context}");
         check_all_clear(&events(&outcome, false), &context);
+        if !world.wrong_answers.is_empty() {
+            check_streaks(&events(&outcome, false), &context);
+        }
         for events in [events(&outcome, false), events(&outcome, true)] {
             assert!(events.last().is_some_and(|(_, last)| last.is.is_fine()), "{context}");
             let from_s = TOTAL_FAILURE_S.start;
@@ -84,6 +88,15 @@ fn check_all_clear(events: &[&(Mono, AlertEvent)], context: &str) {
     }
     assert_eq!(all_clear.was.condition, Condition::Flapping, "{context}");
     assert!(*cleared_at > second(TROUBLE_S.end + 3000), "{context}");
+}
+
+/// Checks that after the warning, only wrong answers that began three minutes ago wake people.
+fn check_streaks(events: &[&(Mono, AlertEvent)], context: &str) {
+    let warned = events.iter().skip_while(|(_, event)| !event.text.contains("unstable"));
+    for (at, event) in warned.filter(|(_, event)| event.urgency().wakes()) {
+        let age = wall(*at).since(event.is.since);
+        assert!(age.as_secs() >= 180, "{}: {context}", event.text);
+    }
 }
 
 #[test]
