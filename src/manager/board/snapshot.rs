@@ -546,7 +546,7 @@ fn is_excused(board: &Board, row: RowNo, state: State) -> bool {
         && !rows[row].target.kind.is_heartbeat()
         && (board.agents.is_in_outage(board.agent_of(row))
             || rows[row].latest_probe(state) == LatestProbe::NoNetwork
-            || rows.timelines().is_in_grace(row))
+            || (state == State::Unknown && rows.timelines().is_in_grace(row)))
 }
 
 fn is_failing(board: &Board, row: RowNo) -> bool {

@@ -102,8 +102,8 @@ impl Entry for FleetTarget {
             self.visit_timing_key(keys);
         } else {
             keys.describe(
-            "`HOST:PORT`, a URL, `ping://HOST`, `dns://SERVER/NAME` or `heartbeat:PERIOD`. If the host has several addresses, one of them must respond",
-        );
+                "`HOST:PORT`, a URL, `ping://HOST`, `dns://SERVER/NAME` or `heartbeat:PERIOD`",
+            );
             address_key(keys, &mut self.address, &mut self.kind);
         }
         self.visit_check_in_keys(keys);
