@@ -45,7 +45,7 @@ impl Settings {
         keys.duration("interval", &mut self.interval, INTERVAL);
         keys.describe("time limit of a probe, including retries; at most the interval");
         keys.duration("timeout", &mut self.timeout, TIMEOUT);
-        keys.describe("additional attempts within a probe");
+        keys.describe("extra attempts to connect, ping or query DNS; an HTTP 500 isn't retried, and `down_after` delays an outage");
         keys.number("retries", &mut self.retries, RETRIES);
     }
 
