@@ -335,9 +335,9 @@ fn content_keys(
     body_absent: &mut Option<String>,
 ) {
     keys.describe("text that the response must contain");
-    keys.validated_string("body", body, "text in quotes", check_text);
+    keys.validated_string("body", body, "one exact text in quotes", check_text);
     keys.describe("text that the response must not contain");
-    keys.validated_string("body_absent", body_absent, "text in quotes", check_text);
+    keys.validated_string("body_absent", body_absent, "one exact text in quotes", check_text);
 }
 
 fn redirects_key(keys: &mut Keys<'_, '_>, slot: &mut Redirects) {
@@ -578,6 +578,8 @@ mod tests {
             (r#""password": "hunter2""#, "requires \"user\""),
             (r#""user": "hunter2\n""#, "expected a name"),
             (r#""request_body": {"password": "hunter2"}"#, "expected text in quotes"),
+            (r#""body": ["a", "b"]"#, "expected one exact text"),
+            (r#""body_absent": ["a", "b"]"#, "expected one exact text"),
             (r#""method": "get""#, "in upper case"),
             (r#""method": "HEAD", "body": "x""#, "has no body"),
             (r#""status": []"#, "at least one status"),

@@ -2,6 +2,8 @@
 //!
 //! An entry's kind is recognised by a *mark*, a key that only such entries can have. That works even
 //! if the entry is invalid.
+//!
+//! A remedy has no example value, because whoever pastes it would lose their own.
 
 use super::{MUTING_STEMS, did_you_mean};
 use crate::base::json::{Kind, Value};
@@ -21,7 +23,7 @@ const RECEIVER_STEMS: [&str; 11] = [
     "telegram",
 ];
 const MUTING: &str = r#"to send no alerts, write "alerts": false"#;
-const QUIET: &str = r#"give a receiver "quiet": "22:00-07:00""#;
+const QUIET: &str = r#"give a receiver "quiet": "HH:MM-HH:MM""#;
 
 /// Whole keys for which the most similar key would be bad advice, each after the mark of its entry.
 const WHOLE_KEYS: &[(&str, &[&str], &str)] = &[
@@ -78,7 +80,7 @@ const LISTENING: Table = &[(
 
 /// What both a probed target and `defaults` can set.
 const SETTINGS: Table = &[
-    (&["expir", "days"], r#"write "cert_days": 30"#),
+    (&["expir", "days"], r#"write the days as "cert_days""#),
     (
         &[
             "latency",
@@ -92,13 +94,19 @@ const SETTINGS: Table = &[
             "threshold_ms",
             "degraded",
         ],
-        r#"write "slow": "200ms""#,
+        r#"write the time and its unit as "slow""#,
     ),
-    (&["loss"], r#"write a percentage as "loss": 10"#),
-    (&["retry_delay", "retry_interval", "retry_wait"], r#"write "retry_interval": "2s""#),
-    (&["retry", "attempts"], r#"write "retries": 2"#),
-    (&["recover", "successes", "success_threshold", "rise_", "up_after"], r#"write "up_after": 2"#),
-    (&["alert_delay", "outage"], r#"write "outage_after": "5m""#),
+    (&["loss"], r#"write the percentage as "loss""#),
+    (
+        &["retry_delay", "retry_interval", "retry_wait"],
+        r#"write the time and its unit as "retry_interval""#,
+    ),
+    (&["retry", "attempts"], r#"write the number as "retries""#),
+    (
+        &["recover", "successes", "success_threshold", "rise_", "up_after"],
+        r#"write the number as "up_after""#,
+    ),
+    (&["alert_delay", "outage"], r#"write the time and its unit as "outage_after""#),
     (
         &[
             "failure",
@@ -109,7 +117,7 @@ const SETTINGS: Table = &[
             "alert_threshold",
             "consecutive",
         ],
-        r#"write "down_after": 3"#,
+        r#"write the number as "down_after""#,
     ),
     (&["priority", "severity", "critical"], r#"write "urgent": true or false"#),
 ];
@@ -117,7 +125,7 @@ const SETTINGS: Table = &[
 const ANY_TARGET: Table = &[
     (&["maint", "downtime", "window"], r#"list windows in "maintenance", at the top"#),
     (&["depend", "parent", "requires", "behind"], r#"did you mean "depends_on"?"#),
-    (&["sla_", "slo_", "uptime"], r#"write "goal": 99.9"#),
+    (&["sla_", "slo_", "uptime"], r#"write the percentage as "goal""#),
     (&["labels", "categor"], r#"did you mean "tags"?"#),
     (&["display", "friendly"], r#"did you mean "title"?"#),
     (&["note", "desc_"], r#"did you mean "comment"?"#),
@@ -130,15 +138,15 @@ const CONNECTION: Table = &[
     (&["starttls"], r#"write "tls": "starttls""#),
     (
         &["insecure", "verify", "self_signed", "cert", "ssl", "tls"],
-        r#"write "cert": "trusted", or "warn" for any issuer"#,
+        r#"write "cert": "warn" to allow any, "trusted" to verify"#,
     ),
     (&["closed", "invert", "upside"], r#"write "want": "closed""#),
     (&["ipv", "ip_version"], r#"write "family": "4" or "6""#),
-    (&["grace"], r#"that is for a job with "heartbeat": "1d""#),
+    (&["grace"], r#"that is for a job with a "heartbeat""#),
 ];
 
 const WITHOUT_HTTP: Table = &[
-    (&["query", "record", "resolve"], r#"write "address": "dns://SERVER/NAME?type=A""#),
+    (&["query", "record", "resolve"], r#"write "address": "dns://SERVER/NAME?type=TYPE""#),
     (&["send"], r#"write "script": [ { "send": "TEXT" } ]"#),
     (&["expect_", "banner"], r#"write "script": [ { "expect": "TEXT" } ]"#),
     (&["user_", "username"], r#"a login needs HTTP, or a database's "script""#),
@@ -154,24 +162,21 @@ const DNS: Table = &[
             "query", "record", "type", "qtype", "rr", "domain", "name", "host", "lookup",
             "resolve", "server",
         ],
-        r#"write "address": "dns://SERVER/NAME?type=A""#,
+        r#"write "address": "dns://SERVER/NAME?type=TYPE""#,
     ),
 ];
 
 const HEARTBEAT: Table = &[
-    (&["grace", "timeout", "late_", "toleran"], r#"write "grace": "1h""#),
+    (&["grace", "timeout", "late_", "toleran"], r#"write the time and its unit as "grace""#),
     (
         &["interval", "every", "period", "frequency", "max_age"],
-        r#"give the period once, as "heartbeat": "1d""#,
+        r#"give the period once, as "heartbeat""#,
     ),
-    (&["schedule", "zone", "timezone", "tz_"], r#"write only "cron": "30 2 * * *" and its "zone""#),
+    (&["schedule", "zone", "timezone", "tz_"], r#"write only "cron" and its "zone""#),
 ];
 
 const RECEIVER: Table = &[
-    (
-        &["type", "kind", "service", "provider", "format"],
-        r#"name a webhook's service as "body": "ntfy""#,
-    ),
+    (&["type", "kind", "service", "provider", "format"], r#"name a webhook's service as "body""#),
     (&["pass"], r#"did you mean "password"?"#),
     (
         &["user", "login", "host", "server", "port", "tls", "ssl"],
@@ -179,14 +184,14 @@ const RECEIVER: Table = &[
     ),
     (&["email", "mail", "recipient"], r#"write it as "to", beside "smtp" and "from""#),
     (&["url", "topic", "chat"], r#"put it into the URL in "webhook""#),
-    (&["event", "when", "on_"], r#"write "on": ["down", "up"]"#),
+    (&["event", "when", "on_"], r#"list the events as "on""#),
     (&["command", "exec", "script"], r#"write "run": ["PROGRAM", "ARGUMENT"]"#),
-    (&["remind", "resend"], r#"write "repeat": "1h""#),
+    (&["remind", "resend"], r#"write the time and its unit as "repeat""#),
 ];
 
 const WINDOW: Table = &[(
     &["start", "end", "until", "day", "daily", "time_", "schedule", "cron", "duration"],
-    r#"write "from" and "to", or "weekly": "Sun 02:00-03:00""#,
+    r#"write "from" and "to", or "weekly": "DAY HH:MM-HH:MM""#,
 )];
 
 /// The options of an HTTP check.

@@ -26,8 +26,10 @@ fn an_unknown_key_gets_one_remedy_that_fits_on_a_line() {
         (WEB, r#""user_agent": "a""#, r#""headers": {"#),
         (WEB, r#""follow_redirects": false"#, r#""none""#),
         (WEB, r#""body_regex": "a.*""#, "plain text"),
-        (WEB, r#""certExpiryDays": 30"#, r#""cert_days": 30"#),
-        (WEB, r#""verify_ssl": false"#, r#""warn""#),
+        (WEB, r#""certExpiryDays": 30"#, r#""cert_days""#),
+        (WEB, r#""verify_ssl": false"#, r#""cert": "warn" to allow any"#),
+        (WEB, r#""insecure": true"#, r#""cert": "warn" to allow any"#),
+        (WEB, r#""verify_tls": true"#, r#""trusted" to verify"#),
         (WEB, r#""expected_latency": 200"#, r#""slow""#),
         (WEB, r#""downtime": "02:00-03:00""#, r#""maintenance""#),
         (WEB, r#""alert_after": 3"#, r#""down_after""#),
@@ -50,6 +52,31 @@ fn an_unknown_key_gets_one_remedy_that_fits_on_a_line() {
         let [Problem { text, .. }] = &problems[..] else { panic!("{problems:?}") };
         assert!(text.contains(expected) && !text.contains("hunter2"), "{text}");
         assert!(text.len() <= 80, "{text}");
+    }
+}
+
+#[test]
+fn a_remedy_offers_no_value_in_place_of_the_users() {
+    for (file, keys) in [
+        (
+            r#"[{"url": "https://h/", @}]"#,
+            "max_response_time cert_expiry_days packet_loss retry_wait attempts recover_count \
+             alert_delay failures sla quiet_hours grace",
+        ),
+        (r#"[{"address": "dns://h/a", @}]"#, "record_type"),
+        (r#"[{"address": "h:53", @}]"#, "record_type"),
+        (r#"[{"heartbeat": "1d", @}]"#, "tolerance period schedule"),
+        (r#"{"alerts": [{"name": "a", "run": ["/n"], @}]}"#, "service events remind"),
+        (r#"{"maintenance": [{"targets": ["*"], "weekly": "Mon 01:00-02:00", @}]}"#, "until"),
+        ("{@}", "max_latency"),
+    ] {
+        for key in keys.split(' ') {
+            let errors = errors(&file.replace('@', &format!(r#""{key}": 7"#)));
+            let (_, remedy) = errors.split_once("unknown key").expect(&errors);
+            let examples = ["ntfy", r#""down""#, "=A", "docs/"];
+            assert!(!remedy.contains(|char: char| char.is_ascii_digit()), "{errors}");
+            assert!(!examples.iter().any(|example| remedy.contains(example)), "{errors}");
+        }
     }
 }
 

@@ -81,7 +81,7 @@ fn refuse_ambiguous(of_url: &Preset, script: Option<Value<'_>>, keys: &mut Keys<
             refuse(
                 keys,
                 option,
-                "this tests the response; write the text to send as \"request_body\"",
+                r#"this tests the response; add "request_body": "", or move it there to send it"#,
             );
         }
     }

@@ -93,6 +93,7 @@ fn what_is_ambiguous_or_unknown_is_refused_with_its_position_and_a_remedy() {
         (r#"[{"url": "http://h", "user": "hunter2"}]"#, r#"requires "password""#),
         (r#"[{"url": "http://h", "password": "hunter2"}]"#, r#"requires "user""#),
         (r#"[{"url": "http://h", "method": "POST", "body": "hunter2"}]"#, "request_body"),
+        (r#"[{"url": "http://h", "method": "POST", "body": "a"}]"#, r#"add "request_body": """#),
         (r#"[{"url": "http://h", "method": "PUT", "json": {"a": "hunter2"}}]"#, "request_body"),
         (r#"[{"url": "http://h", "method": "PATCH", "body": {"a": 1}}]"#, "request_body"),
         (r#"[{"url": "http://h", "method": "HEAD", "body": "a"}]"#, "has no body"),
