@@ -39,7 +39,12 @@ pub fn parse_typed_targets(args: &[String]) -> Vec<Service> {
 
     let mut words: VecDeque<&str> = args.iter().flat_map(|arg| split_words(arg)).collect();
     let mut rows: Vec<Service> = Vec::new();
+    let mut follows_setting = false;
     while let Some(mut row) = next_target(&mut words) {
+        if follows_setting && (row.endpoint.is_err() || is_setting(&row.text)) {
+            // Further settings, and the other words of their values, are the same mistake.
+            continue;
+        }
         let is_fragment = row.endpoint.is_err() && split_name(&row.text).is_none();
         if let Some(url) = rows.last_mut().filter(|last| is_fragment && last.text.contains("://")) {
             // It may be the rest of a password, which an error hides only as part of its URL.
@@ -51,6 +56,7 @@ pub fn parse_typed_targets(args: &[String]) -> Vec<Service> {
             let expected = "expected a target; put --set in front of a setting".to_string();
             row.text = row.names.concat();
             row.endpoint = Err(SkipReason::Unparsable(expected));
+            follows_setting = true;
         }
         rows.push(row);
     }

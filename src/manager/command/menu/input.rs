@@ -23,6 +23,7 @@ pub(super) const HELP: &[&str] = &[
     "  NAME SETTING VALUE     such as: web interval 30s, web port 80, tv alerts false",
     "  NAME name NEW          rename it",
     "  NAME=HOST:PORT         add a target; without :PORT, the host is pinged",
+    "  NAME=URL --set ...     with settings, such as: --set status=200 --set body=ok",
     "  list                   show the list or the settings again",
     "  remove NAME            remove a target, an agent, an alert or a window",
     "  invite NAME            let an agent join",
@@ -390,9 +391,13 @@ pub(super) fn require_target(line: &str) -> Result<()> {
 /// Returns the command that adds the targets in `line`, with any options that follow them.
 pub(super) fn add_command(line: &str) -> Result<Vec<String>> {
     let (targets, options) = line.split_at(find_add_option(line).unwrap_or(line.len()));
-    let mut words = vec!["add".to_string()];
+    // `add` recognises a setting that lacks its `--set` only after a target.
+    let mut words = vec!["add".to_string(), targets.trim_end().to_string()];
     words.extend(split_words(options)?);
-    words.extend(["--", targets.trim_end()].map(str::to_string));
+    if options.is_empty() {
+        // A pasted line may start with a dash.
+        words.insert(1, "--".to_string());
+    }
     Ok(words)
 }
 

@@ -10,13 +10,16 @@ use tempfile::TempDir;
 use crate::manager::board::LinkState;
 use crate::manager::command::control_client::FREE_AGENT;
 use crate::manager::command::list_file::List;
+use crate::manager::command::menu::first_file::{self, Start};
 use crate::manager::command::menu::{Console, Menu, load};
+use crate::manager::command::serve::MENU;
 use crate::manager::command::{chosen_file, status};
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;
 use crate::model::config::edit::Section;
 use crate::model::config::{Contact, KeyRule};
+use crate::sys::cli;
 use crate::sys::terminal::lines;
 
 const ALONE: &str = r#"{"targets": ["nas 127.0.0.1:1"]}"#;
@@ -191,6 +194,23 @@ fn a_converted_list_that_has_become_a_fleet_file_can_still_be_refreshed() {
 }
 
 #[test]
+fn naming_a_converted_list_at_the_start_offers_to_refresh_its_conversion() {
+    let desk = Desk::new(&[("lab.json", &SERVERS.replace(r#""port""#, r#""owner": "A", "port""#))]);
+    desk.run("1|DIR/lab.json|");
+    for file in ["lab.json", "other.json"] {
+        fs::write(desk.path(file), SERVERS).unwrap();
+    }
+    for (file, opened) in [("lab.json", "lab-from-list.json"), ("other.json", "other.json")] {
+        let words = ["--config".into(), desk.path(file), "--data".into(), desk.path("data")];
+        let Ok(args) = cli::parse(&MENU, words.map(Into::into).into()) else { panic!("{file}") };
+        let start = Start { runs_manager: true, is_terminal: true };
+        let Ok(first) = first_file::find(&args, start) else { panic!("{file}") };
+        assert_eq!(first.path, desk.path(opened));
+        assert_eq!(first.list.is_some(), file != opened);
+    }
+}
+
+#[test]
 fn the_mistakes_of_a_long_list_are_on_the_screen_with_the_question() {
     let server = |port| format!(r#"{{"host": "127.0.0.1", "port": {port}}}"#);
     let servers: Vec<String> = (1..40).map(server).collect();
@@ -250,6 +270,22 @@ fn a_new_target_takes_the_options_of_add_at_every_prompt() {
         let out = desk.run(&format!("1||2|{line}"));
         assert_eq!(desk.monitored().contains(' '), is_added, "{out}");
     }
+}
+
+#[test]
+fn settings_without_set_get_one_error_and_add_nothing() {
+    for settings in [r#"status=200 body="Welcome home""#, "--set status=200 body=Welcome"] {
+        let desk = Desk::new(&[("fleet.json", ALONE)]);
+        let out = desk.run(&format!("1||2|shop=http://127.0.0.1:2/ {settings}"));
+        assert_eq!(desk.monitored(), "nas=127.0.0.1:1", "{out}");
+        assert_eq!(out.matches("expected").count(), 1, "{out}");
+        assert!(out.contains("put --set in front"), "{out}");
+    }
+}
+
+#[test]
+fn the_help_of_item_2_shows_how_a_new_target_gets_settings() {
+    assert!(Desk::new(&[("fleet.json", ALONE)]).run("1||2|?").contains("--set status=200"));
 }
 
 #[test]
