@@ -75,6 +75,10 @@ pub trait AlertSource {
 
     /// Returns all subjects, such as targets and agents, that currently have a problem.
     fn failing(&self) -> Vec<Subject>;
+    /// Returns the targets that have failed together with a dependency.
+    fn unreachable(&self) -> Vec<Subject> {
+        Vec::new()
+    }
     /// Returns the finished outages with a sequence number greater than `no`, sorted by start time.
     fn finished_outages_after(&self, no: u64) -> Vec<AlertEvent>;
     /// Returns the sequence number of the last finished outage.
@@ -220,10 +224,7 @@ impl AlertSource for BoardView<'_> {
         let board = self.board;
         let targets = board.targets.failing.iter().map(|target| &board.targets[*target]);
         let mut subjects: Vec<Subject> = targets.flat_map(LiveTarget::failing).collect();
-        let unreachable = board.targets.unreachable.iter().map(|target| &board.targets[*target]);
-        subjects.extend(unreachable.map(|target| Subject::Target(target.name.clone())));
         subjects.compact_sort();
-        subjects.dedup();
         subjects.extend(board.agents.active().flat_map(LiveAgent::problems));
         for (subject, (condition, _)) in &board.receivers {
             if condition.is_some_and(|condition| !condition.is_fine()) {
@@ -234,6 +235,11 @@ impl AlertSource for BoardView<'_> {
             subjects.push(Subject::Manager(name.clone()));
         }
         subjects
+    }
+
+    fn unreachable(&self) -> Vec<Subject> {
+        let targets = &self.board.targets;
+        targets.unreachable.iter().map(|it| Subject::Target(targets[*it].name.clone())).collect()
     }
 
     fn finished_outages_after(&self, no: u64) -> Vec<AlertEvent> {

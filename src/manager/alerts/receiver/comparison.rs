@@ -49,6 +49,10 @@ impl Receiver {
         now: Wall,
     ) -> Vec<Change> {
         let mut failing = source.failing();
+        if self.part != Selection::default() {
+            // The receiver may not hear of their dependencies.
+            failing.extend(source.unreachable());
+        }
         // If this receiver is itself failing, don't notify it about the failures of other
         // receivers.
         let is_failing = self.state.failing.is_some();

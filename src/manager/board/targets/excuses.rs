@@ -92,8 +92,8 @@ impl Round<'_> {
         answer_from: Wall,
     ) -> Option<Excuse> {
         let rows = self.evidence.rows;
-        if matches!(rows.target_timeline(dependency).state(), State::Down | State::Unreachable) {
-            // The timeline would have excused the target if it needed what has failed.
+        if failed_since(&rows.target_timeline(dependency).changes, self.now) < outage.proven.from {
+            // The timeline would have excused the target if it needed what had failed before it.
             return None;
         }
         let interval = rows.rules(target).interval;

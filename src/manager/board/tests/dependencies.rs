@@ -147,6 +147,12 @@ fn a_silenced_server_may_stop_its_services_first() {
 }
 
 #[test]
+fn a_service_may_be_seen_to_return_before_its_silenced_server() {
+    let mut rack = Rack::new(300, ALL, &[("web", 300..900), ("vm", 390..900)]).silenced("vm");
+    assert_eq!(rack.finish(), []);
+}
+
+#[test]
 fn a_silenced_dependency_that_keeps_working_delays_an_alert_by_two_minutes() {
     for (until, expected) in [(410, &[][..]), (FOR_EVER, &[(432, EventKind::Down)])] {
         let mut rack = Rack::new(10, ALL, &[("web", 300..until)]).silenced("host");
