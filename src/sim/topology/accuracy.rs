@@ -43,8 +43,8 @@ struct Limits {
 }
 
 /// Lower a count when a change improves it, and never raise one. The ranges are nested, so that a short
-/// run is held to the strictest limits that cover it. They are those of the suite `library`, of CI, and of
-/// the release check.
+/// run is held to the strictest limits that cover it. They are those of the suite `library`, of
+/// `TCPMON_SCALE=10`, and of the release check.
 const LIMITS: [Limits; 3] = [
     Limits { seeds: 1..13, failures: &[] },
     Limits {
