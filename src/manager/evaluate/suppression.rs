@@ -10,7 +10,7 @@
 //! - The target may fail before the cause is next probed. An outage that starts after the cause's
 //!   last successful probe is therefore suppressed from its start.
 //! - The target needs time to start after the cause. Its failure counts again once the cause has worked
-//!   for [`STARTS_WITHIN`] in total.
+//!   for two minutes in total.
 //!
 //! ```text
 //! cause     up   up   down down down up   up   up
@@ -19,7 +19,7 @@
 //! ```
 //!
 //! A dependency may also fail without affecting a target, as a file share does with a web server on the same
-//! machine. Such an outage [explains nothing](while_needed).
+//! machine. Such an outage explains nothing.
 
 use std::time::Duration;
 
