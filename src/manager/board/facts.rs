@@ -78,7 +78,7 @@ impl Board {
 
     fn target_facts(&self, target: TargetNo, audience: &Selection, now: Wall) -> Facts {
         let timeline = self.rows.target_timeline(target);
-        let mut rows = self.rows.of_target(target);
+        let rows = self.rows.of_target(target);
         let state = timeline.state();
         let live = &self.targets[target];
         let mut facts = live.facts(timeline, now);
@@ -91,9 +91,11 @@ impl Board {
             facts.holds.push(hold);
         }
         facts.condition = self.rows.is_responding(target).and(facts.condition);
-        facts.has_failed_dependency = state == State::Unreachable;
-        facts.is_in_grace =
-            state == State::Unknown && rows.any(|row| self.rows.timelines().is_in_grace(row));
+        if matches!(state, State::Unknown | State::Unreachable) {
+            facts.grace_end = rows.filter_map(|row| self.rows.timelines().grace_end(row)).max();
+        }
+        let is_cause_back = facts.grace_end.is_some_and(|end| end < Wall::LAST);
+        facts.has_failed_dependency = state == State::Unreachable && !is_cause_back;
         self.hide_causes(&mut facts, target, audience, now);
         facts
     }

@@ -33,6 +33,7 @@ impl Board {
                 facts.condition = hold.is_none().then_some(Condition::Down.since(since));
                 facts.holds = Vec::from_iter(hold);
                 facts.has_failed_dependency = false;
+                facts.grace_end = None;
             }
             return;
         }

@@ -180,7 +180,9 @@ fn describe_obstacle(
 
 fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet, board: &Board) -> String {
     match (rule, board.awaited_dependency(subject)) {
-        (Rule::Uncertain, Some(name)) => return format!("waiting to see whether {name} fails too"),
+        (Rule::Uncertain, Some(name)) => {
+            return format!("waiting for {name}, which may be the cause");
+        }
         (Rule::Grace, Some(name)) => {
             return format!("{name} may have been down, so it gets time to return");
         }
@@ -194,7 +196,8 @@ fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet, board: &Board) ->
         Rule::Dependency if parents.is_empty() => "the site resolves no name at all",
         Rule::Dependency => return format!("behind {}", parents.join(", ")),
         Rule::Uncertain => "waiting for results that confirm it",
-        Rule::Grace => "it gets time to return after a site's outage",
+        Rule::Grace if parents.is_empty() => "it gets time to return after a site's outage",
+        Rule::Grace => "it gets time to return after its dependency or site",
         Rule::OldResult => "waiting for the next probe, because it may have recovered",
         Rule::AbsentVote => "the agents that saw it fail have no results",
         Rule::Partial => "only some agents fail, which has to last",

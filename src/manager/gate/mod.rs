@@ -58,8 +58,8 @@ pub(crate) struct Facts {
     /// Whether results that are about to arrive may change it.
     pub awaits_results: bool,
     pub has_failed_dependency: bool,
-    /// Whether it is a target that is excused while it returns after its site's line.
-    pub is_in_grace: bool,
+    /// If it is a target that has failed with something that it needs, until when it may take to return.
+    pub grace_end: Option<Wall>,
     /// When the vote of an absent agent expires, if only that prolongs its problem.
     pub vote_expires_at: Option<Wall>,
     /// Since when its agents have disagreed, if that is not announced yet.
@@ -133,7 +133,7 @@ pub(crate) fn hold(facts: &Facts, now: Wall) -> Option<Hold> {
         .when(Rule::Unconfirmed, facts.is_unconfirmed)
         .when(Rule::Uncertain, facts.awaits_results)
         .when(Rule::Dependency, facts.has_failed_dependency)
-        .when(Rule::Grace, facts.is_in_grace)
+        .until(Rule::Grace, facts.grace_end)
         .until(Rule::AbsentVote, facts.vote_expires_at)
         .after(Rule::Partial, facts.disagreed_since, delays::PARTIAL)
         .after(Rule::NewAddress, facts.awaits_dns_since, delays::NEW_ADDRESS)

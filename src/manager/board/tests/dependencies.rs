@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::manager::alerts::receiver::Receiver;
+use crate::manager::gate::Rule;
 use crate::model::alert::{AlertEvent, Subject};
 
 const FOR_EVER: u64 = u64::MAX;
@@ -123,6 +124,18 @@ fn a_dependency_that_keeps_failing_hides_no_dead_target() {
             matches!(told[..], [(second, EventKind::Down)] if second < limit),
             "{what}: {told:?}"
         );
+    }
+}
+
+#[test]
+fn the_hold_names_the_dependency_while_that_is_down_and_then_the_grace() {
+    let mut rack = Rack::new(10, ALL, &[("vm", 300..400), ("web", 300..FOR_EVER)]);
+    for (second, expected) in [(350, (Rule::Dependency, None)), (450, (Rule::Grace, Some(at(524))))]
+    {
+        rack.run_until(second);
+        let view = BoardView { board: &rack.play.board, now: at(second) };
+        let hold = view.verdict(&Subject::Target(name("web")), &Default::default()).hold().unwrap();
+        assert_eq!((hold.rule(), hold.until()), expected);
     }
 }
 
