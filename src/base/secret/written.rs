@@ -12,6 +12,10 @@ use super::{FreeText, HIDDEN, RequestPart, split_login};
 
 /// Minimum length of a user name that may really be an access token.
 const TOKEN_BYTES_MIN: usize = 8;
+/// The paths at which InfluxDB and its imitators accept results.
+const WRITE_PATHS: [&str; 2] = ["/write", "/api/v2/write"];
+/// The parameters of those paths that only say where and how to store the results.
+const WRITE_PARAMETERS: [&str; 6] = ["db", "rp", "org", "orgID", "bucket", "precision"];
 
 /// A value of a configuration that may contain a secret.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -29,8 +33,10 @@ pub(crate) enum Written<'a> {
     Path(&'a str),
     /// The data of a hand-written `send` step.
     Send(&'a [u8]),
-    /// The URL of a mail server, a proxy or a database.
+    /// The URL of a mail server or a proxy.
     Url(&'a str),
+    /// The URL of a database that accepts InfluxDB's line protocol.
+    Export(&'a str),
     /// A URL that lets anybody who knows it post messages.
     Webhook(&'a str),
     /// The program of an alert, which may have been written together with its arguments.
@@ -49,6 +55,10 @@ impl<'a> Written<'a> {
                 Url::split(url).secrecy().max(Secrecy::Secret)
             }
             Written::Url(url) | Written::Webhook(url) => Url::split(url).secrecy(),
+            Written::Export(written) => {
+                let url = Url::split(written);
+                Url { rest: &export_secrets(url.rest, written), ..url }.secrecy()
+            }
             Written::User(user) if !may_be_token(user) => Secrecy::None,
             Written::Program(program) if !program.contains(' ') => Secrecy::None,
             _ if has_variables(&parts) => literal_secrecy(&parts),
@@ -72,7 +82,10 @@ impl<'a> Written<'a> {
         match self {
             Written::Send(bytes) => String::from_utf8_lossy(&hide_sent(bytes)).into_owned(),
             Written::Path(path) => hide_query_values(path),
-            Written::Url(url) | Written::Webhook(url) => Url::split(url).shown(),
+            Written::Export(url) if self.secrecy_in_file() == Secrecy::None => url.to_string(),
+            Written::Url(url) | Written::Export(url) | Written::Webhook(url) => {
+                Url::split(url).shown()
+            }
             Written::Program(program) => match program.split_once(' ') {
                 Some((first_word, _)) => format!("{first_word} {HIDDEN}"),
                 None => program.to_string(),
@@ -97,10 +110,29 @@ impl<'a> Written<'a> {
             | Written::Password(text)
             | Written::User(text)
             | Written::Url(text)
+            | Written::Export(text)
             | Written::Webhook(text) => template_parts(text),
             Written::Send(_) | Written::Program(_) | Written::Opaque(_) => Vec::new(),
         }
     }
+}
+
+/// Returns `target`, the path and query of an export, without the parts that can't be secret.
+///
+/// A part that the `written` URL doesn't spell out comes from a variable, and is kept.
+pub(crate) fn export_secrets(target: &str, written: &str) -> String {
+    let (path, query) = target.split_once('?').unwrap_or((target, ""));
+    let path = if WRITE_PATHS.contains(&path) && written.contains(path) { "" } else { path };
+    let parameters =
+        query.split('&').filter(|it| !(is_write_parameter(it) && written.contains(it)));
+    format!("{path}?{}", Vec::from_iter(parameters).join("&"))
+}
+
+/// Returns whether this is one of the [`WRITE_PARAMETERS`], with nothing but a name as its value.
+fn is_write_parameter(parameter: &str) -> bool {
+    let (name, value) = parameter.split_once('=').unwrap_or_default();
+    WRITE_PARAMETERS.contains(&name)
+        && value.chars().all(|c| c.is_alphanumeric() || "-_./%+@".contains(c))
 }
 
 fn may_be_token(user: &str) -> bool {

@@ -23,7 +23,7 @@ impl<'f> WrittenSecrets<'f> {
             secrets.add(Section::Alert, &rule.name, receiver_values(rule));
         }
         for rule in &fleet.export {
-            let mut values = vec![Written::Url(rule.url.source())];
+            let mut values = vec![Written::Export(rule.url.source())];
             values.extend(rule.proxy.as_ref().map(|url| Written::Url(url.source())));
             secrets.add(Section::Export, &rule.name, values);
         }
