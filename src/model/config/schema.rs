@@ -238,6 +238,18 @@ impl<'s, 'v> Keys<'s, 'v> {
         self.key(name, slot, |cx| read_secret(cx, "expected a URL in quotes"), write);
     }
 
+    /// Like [`Self::url`], for the URL of an export, whose usual path and query are no secret.
+    pub(crate) fn export_url<T: ServerUrl>(
+        &mut self,
+        name: &'static str,
+        slot: &mut UrlTemplate<T>,
+    ) {
+        let hides_secrets = self.hides_secrets;
+        let write =
+            |url: &UrlTemplate<T>| write_secret(Written::Export, url.source(), hides_secrets);
+        self.key(name, slot, |cx| read_secret(cx, "expected a URL in quotes"), write);
+    }
+
     /// Parses or serializes a password that may refer to environment variables.
     pub(crate) fn password(&mut self, name: &'static str, slot: &mut Option<Template>) {
         let hides_secrets = self.hides_secrets;

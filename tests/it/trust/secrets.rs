@@ -29,7 +29,7 @@ enum Expected {
 use Expected::*;
 
 /// An entry, a setting in which `#` stands for the marker, and how it is treated.
-const PLACES: [(&str, &str, Expected); 38] = [
+const PLACES: [(&str, &str, Expected); 47] = [
     ("web", "path=/#", Plain),
     ("web", "headers.User-Agent=#", Plain),
     ("web", "body=#", Plain),
@@ -38,6 +38,10 @@ const PLACES: [(&str, &str, Expected); 38] = [
     ("alert:hook", "headers.Authorization=Bearer ${#}", Plain),
     ("alert:hook", "proxy=http://me:${#}@h:1", Plain),
     ("alert:mail", "password=${#}", Plain),
+    ("export:db", "influx=http://#/write", Plain),
+    ("export:db", "influx=http://h/write?db=#", Plain),
+    ("export:db", "influx=http://h/write?db=#&p=${PW}", Plain),
+    ("export:db", "influx=${URL}/api/v2/write?org=me@example.org&bucket=#", Plain),
     ("web", "headers.Authorization=Bearer ${#}", Variable),
     ("web", "path=/?token=${env:#}", Variable),
     ("web", r#"request_body={"key": "${env:#}"}"#, Variable),
@@ -55,6 +59,7 @@ const PLACES: [(&str, &str, Expected); 38] = [
     ("web", "request_body=#", Secret),
     ("web", "request_body=a=#&b=${env:B}", Secret),
     ("alert:hook", "webhook=https://h/#", Secret),
+    ("alert:hook", "webhook=https://h/write?db=#", Secret),
     ("alert:hook", "webhook=https://${HOST}/#", Secret),
     ("alert:hook", "webhook=${URL}#", Secret),
     ("alert:hook", "headers.X-Key=${A}#", Secret),
@@ -67,6 +72,10 @@ const PLACES: [(&str, &str, Expected); 38] = [
     ("alert:mail", "smtp=smtps://#@h", Secret),
     ("export:db", "influx=http://h/write?db=a&u=me&p=#", Secret),
     ("export:db", "influx=http://#@h/write?db=a", Secret),
+    ("export:db", "influx=http://h/write?db=a&u=#", Secret),
+    ("export:db", "influx=http://h/write?db=a&tenant=#", Secret),
+    ("export:db", "influx=http://h/write?db=a;p=#", Secret),
+    ("export:db", "influx=http://h/#/write?db=a", Secret),
     ("export:db", "proxy=http://me:#@${HOST}", Secret),
 ];
 

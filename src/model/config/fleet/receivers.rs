@@ -327,7 +327,7 @@ impl Entry for ExportRule {
         keys.describe("the export's name");
         keys.name(&mut self.name);
         keys.describe("a URL that accepts the InfluxDB line protocol");
-        keys.url::<HttpUrl>("influx", &mut self.url);
+        keys.export_url::<HttpUrl>("influx", &mut self.url);
         keys.describe("a file that contains the database's token");
         keys.path("token_file", &mut self.token_file);
         keys.describe(PROXY_DESCRIPTION);
