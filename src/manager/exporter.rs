@@ -15,7 +15,7 @@ use std::time::Duration;
 use crate::base::crc32::crc32;
 use crate::base::error::{Error, Result};
 use crate::base::json::object_fields;
-use crate::base::secret::{Credentials, Secret};
+use crate::base::secret::{Credentials, Secret, export_secrets};
 use crate::base::text::truncate;
 use crate::base::units::format_age;
 use crate::manager::shared::Shared;
@@ -324,6 +324,7 @@ impl Export {
         let mut headers = vec![("Content-Type", "text/plain; charset=utf-8")];
         headers.extend(authorization.as_ref().map(|value| ("Authorization", value.expose())));
         let checksum = u64::from(crc32(endpoint.url.to_string().as_bytes()));
+        let secret_target = &export_secrets(&endpoint.url.target, url.source());
         while !outbox.text.is_empty() {
             let part = whole_lines(&outbox.text, outbox.part_bytes.unwrap_or(usize::MAX));
             let len = part.len();
@@ -332,7 +333,7 @@ impl Export {
             let refusals = if has_delivered { REFUSALS } else { FIRST_REFUSALS };
             let post = Post::new(&endpoint.url, &headers, part.as_bytes(), *timeout, refusals);
             let outcome = route
-                .post(Post { refusal_words: Some(PARTIAL_WRITE), ..post })
+                .post(Post { secret_target, refusal_words: Some(PARTIAL_WRITE), ..post })
                 .map_err(|failed| failed.reworded(|text| url.conceal(text, environment)));
             match outcome {
                 Err(DeliveryError { retry: Retry::Shorter, .. }) if line_count > 1 => {

@@ -558,6 +558,26 @@ fn results_wait_while_a_new_url_gets_status_400() {
 }
 
 #[test]
+fn a_reply_shows_the_database_that_the_file_names_and_nothing_else_of_the_url() {
+    let answer = "404 Not Found\r\nContent-Length: 21\r\n\r\ntcpmom hunter2 tenant";
+    let database = Sink::start((own_loopback(), 0).into(), Some(answer), usize::MAX);
+    let (site, _agent) = site("");
+    let mut command = site.manager(&["serve"]);
+    let mut manager = Running::start(command.env("DB", "tcpmom").env("PW", "hunter2"));
+    manager.stderr.line("monitoring ");
+    for (name, target, quote) in [
+        ("a", "/write?db=tcpmom&p=hunter2&id=tenant", "tcpmom *** ***"),
+        ("b", "/tenant/write?bucket=tcpmom&p=${PW}", "tcpmom *** ***"),
+        ("c", "/write?db=${DB}&org=${PW}", "*** *** tenant"),
+    ] {
+        let url = format!("influx=http://{}{target}", database.addr);
+        run(&mut site.reading_command(&["set", &format!("export:{name}"), &url])).code(0);
+        let line = manager.stderr.line(&format!("export {name}: post to "));
+        assert!(line.contains(&format!("Not Found: {quote}")), "{line}");
+    }
+}
+
+#[test]
 fn results_that_a_database_refuses_are_counted() {
     assert_counts_refusals(&database_that_accepts(1));
 }

@@ -21,7 +21,7 @@ pub(crate) use definition::{RequestPart, Secrecy, hide_sent, is_plain_header, re
 pub(crate) use free_text::FreeText;
 pub(crate) use headers::{HEADERS_MAX, HeaderTemplate, SecretHeader};
 pub(crate) use template::{Environment, Template};
-pub(crate) use written::Written;
+pub(crate) use written::{Written, export_secrets};
 
 pub(crate) use crate::base::text::redact::{HIDDEN, Redactor};
 

@@ -96,19 +96,21 @@ impl Webhook {
             headers.push((&custom.name, custom.value.expose()));
         }
         // Some formats move parts of the URL into the body.
-        let mut secrets = secrets_in(url).to_vec();
+        let mut secrets = secrets_in(&url.target).to_vec();
         if let Some(template) = self.format.template() {
             secrets.push(RequestPart::Body(template));
         }
         let is_teams = self.format == PayloadFormat::Teams || url.target.starts_with("/webhookb2/");
         let matrix_url = matrix_transaction(&request.url, message);
+        let sent_to = matrix_url.as_ref().unwrap_or(&request.url);
         send(Post {
             method: if matrix_url.is_some() { "PUT" } else { "POST" },
-            url: matrix_url.as_ref().unwrap_or(&request.url),
+            url: sent_to,
             headers: &headers,
             body: request.body.as_bytes(),
             timeout: self.timeout,
             refusals: refusals(&self.format, &request.url),
+            secret_target: &sent_to.target,
             secrets: &secrets,
             hidden_status: is_teams.then_some(teams_connector_status),
             refusal_words: None,

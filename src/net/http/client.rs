@@ -117,6 +117,8 @@ pub(crate) struct Post<'a> {
     pub(crate) body: &'a [u8],
     pub(crate) timeout: Duration,
     pub(crate) refusals: PermanentStatuses,
+    /// The parts of the URL's path and query that must not be quoted from a reply.
+    pub(crate) secret_target: &'a str,
     /// The secrets in the body, which must not be quoted from a reply.
     pub(crate) secrets: &'a [RequestPart<'a>],
     /// For a service that reports failures with a 2xx status: returns the status that the body of
@@ -142,6 +144,7 @@ impl<'a> Post<'a> {
             body,
             timeout,
             refusals,
+            secret_target: &url.target,
             secrets: &[],
             hidden_status: None,
             refusal_words: None,
@@ -214,7 +217,8 @@ impl<'a> Post<'a> {
     /// Returns one short line of `reply` that is safe to display. Of a web page, that is its title.
     fn quote(self, reply: &str) -> String {
         let headers = self.headers.iter().map(|&(name, value)| RequestPart::Header { name, value });
-        let parts = headers.chain(secrets_in(self.url)).chain(self.secrets.iter().copied());
+        let parts =
+            headers.chain(secrets_in(self.secret_target)).chain(self.secrets.iter().copied());
         let title = reply.split_once("<title>").and_then(|(_, rest)| rest.split('<').next());
         let reply = redactor_for(parts).redact(title.unwrap_or(reply));
         let line = reply.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -224,9 +228,10 @@ impl<'a> Post<'a> {
     }
 }
 
-/// Returns the secret parts of a webhook's URL: its whole path, and the values in its query.
-pub(crate) fn secrets_in(url: &HttpUrl) -> [RequestPart<'_>; 2] {
-    [RequestPart::Variable(url.path()), RequestPart::Path(&url.target)]
+/// Returns the secret parts of a URL's `target`: its whole path, and the values in its query.
+pub(crate) fn secrets_in(target: &str) -> [RequestPart<'_>; 2] {
+    let (path, _) = target.split_once('?').unwrap_or((target, ""));
+    [RequestPart::Variable(path), RequestPart::Path(target)]
 }
 
 /// The server's response to an HTTP request. The headers and body are read only if they may
