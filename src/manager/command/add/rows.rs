@@ -43,6 +43,8 @@ pub struct AddOutcome {
     pub(super) present: Vec<Name>,
     /// A note for each row whose target has another name, or a group that the row lacks.
     aliases: Vec<String>,
+    /// Whether any row whose target was present has no group.
+    lacks_group: bool,
     /// The [`home::argument`] of each row that only other sites check.
     missing_at_home: Vec<Option<String>>,
     /// The values of `--set`.
@@ -105,8 +107,10 @@ impl AddOutcome {
             format!("for a device at the manager's site, {instructions}")
         } else if self.is_from_menu {
             format!("to rename a target, type: {}", hint::manager("set NAME name=NEW"))
-        } else {
+        } else if self.lacks_group {
             "for a device at another site, add --group SITE".to_string()
+        } else {
+            return Some(format!("already present: {aliases}"));
         };
         Some(format!("already present: {aliases}; {remedy}"))
     }
@@ -189,6 +193,7 @@ impl AddOutcome {
             return;
         }
         self.present.push(name.clone());
+        self.lacks_group |= row.group.is_none();
         match (&target.group, &row.group) {
             (Some(group), None) => {
                 self.aliases.push(format!("{label} (as {name} in the group {group})"));
@@ -371,6 +376,10 @@ pub(super) fn add_rows_to(
                     let zone = cron.zone.insert(fleet.zone_of(target.group.as_ref()));
                     outcome.note(format!("the schedule of {{}} is in {zone}; if the job's host uses another time zone, run: {}", hint::manager("set NAME zone=ZONE")), &target.name);
                 }
+                if let (Some(group), Some(twin)) = (&row.group, twin_at_home(fleet, &index, row)) {
+                    let command = hint::manager(&format!("set NAME group={group}"));
+                    outcome.note(format!("the same check exists without a group: {{}}; to move that instead, remove the new target, and run: {command}"), &twin.name);
+                }
                 outcome.record_added(row, &target);
                 index_target(&mut index, &target, fleet.targets.len());
                 fleet.targets.push(*target);
@@ -528,6 +537,25 @@ fn find_ungrouped(fleet: &Fleet, index: &TargetIndex, row: &Service) -> Option<u
         let target = &fleet.targets[*position];
         target.group.is_none() && names::fits(row, &target.name) && has_check(target, row, exchange)
     })
+}
+
+/// Returns a target without a group that has the check of a typed `row`, unless the row's group is
+/// another site.
+fn twin_at_home<'f>(
+    fleet: &'f Fleet,
+    index: &TargetIndex,
+    row: &Service,
+) -> Option<&'f FleetTarget> {
+    let (address, exchange) = row.endpoint.as_ref().ok().filter(|_| row.is_named)?;
+    let name = row.group.as_ref()?;
+    let group = fleet.groups.iter().find(|it| it.name == *name && !it.agents.is_empty());
+    let is_elsewhere =
+        group.is_some_and(|it| it.agents.iter().all(|agent| agent.as_str() != BUILT_IN));
+    if is_elsewhere || address.kind.is_heartbeat() {
+        return None;
+    }
+    let targets = look_up(fleet, index, &address_key(address, None));
+    targets.into_iter().find(|it| it.group.is_none() && has_check(it, row, exchange))
 }
 
 /// The target that an input row stands for.

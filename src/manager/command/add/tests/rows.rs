@@ -1,7 +1,7 @@
 //! Tests that each row of a list is decided on its own.
 
 use super::{add_list, imported};
-use crate::manager::command::add::dry_run;
+use crate::manager::command::add::{add_typed, dry_run};
 use crate::model::config::{Fleet, FleetTarget, KeyRule, parse_fleet};
 use crate::sys::clock::simulated::SeededRng;
 
@@ -498,4 +498,39 @@ fn an_appended_line_changes_no_earlier_target() {
         }
     }
     assert!(compared > 10 * seeds as usize, "{compared}");
+}
+
+/// Returns a home and a second site, which both have a printer at the same address.
+fn two_houses() -> Fleet {
+    let text = r#"{"local": true, "agents": [{"name": "pi", "dials_in": true}],
+        "groups": [{"name": "home", "agents": ["local"]}, {"name": "mum", "agents": ["pi"]}],
+        "targets": ["printer ping://192.168.1.21",
+            {"name": "mum-printer", "address": "ping://192.168.1.21", "group": "mum"}]}"#;
+    parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap()
+}
+
+#[test]
+fn only_a_list_without_a_group_gets_the_advice_to_name_one() {
+    for group in [None, Some("mum".parse().unwrap())] {
+        let scan = "Nmap scan report for laser.fritz.box (192.168.1.21)";
+        let outcome = add_list(&mut two_houses(), scan, group.as_ref()).unwrap().to_string();
+        assert!(outcome.contains("already present: laser.fritz.box (as "), "{outcome}");
+        assert_eq!(outcome.contains("--group SITE"), group.is_none(), "{outcome}");
+    }
+}
+
+#[test]
+fn a_typed_copy_of_a_device_at_home_says_how_to_move_the_original() {
+    for (typed, group, is_copy) in [
+        ("printer=192.168.1.21", "home", true),
+        ("laser=192.168.1.21", "family", true),
+        ("printer=192.168.1.22", "home", false),
+        ("laser=192.168.1.21", "mum", false),
+    ] {
+        let outcome = add_typed(&mut two_houses(), &[typed.into()], Some(&group.parse().unwrap()));
+        let outcome = outcome.unwrap().to_string();
+        assert!(outcome.starts_with("1 added"), "{outcome}");
+        assert_eq!(outcome.contains("without a group: printer;"), is_copy, "{outcome}");
+        assert_eq!(outcome.contains(&format!("set NAME group={group}")), is_copy, "{outcome}");
+    }
 }
