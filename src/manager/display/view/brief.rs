@@ -81,7 +81,7 @@ impl<'a> BriefStatus<'a> {
     /// Names as many of `targets` as possible in `rows` lines. Those that are neither up nor off
     /// keep their rows of the table, with the reason, even if that leaves others unnamed.
     fn fit_targets(&self, targets: &[TargetStatus<'_>], rows: usize) -> String {
-        let unusual = targets.partition_point(|target| is_unusual(target) && !is_off(target));
+        let unusual = targets.partition_point(needs_attention);
         // No line has more names than this, which bounds the work for a large fleet.
         let names_max = rows.saturating_mul(self.width / 3);
         let render = |tabled: usize, listed: usize| {
@@ -110,6 +110,10 @@ fn is_unusual(target: &TargetStatus<'_>) -> bool {
     target.has_problem() || !matches!(target.status(), Status::Up | Status::Paused)
 }
 
+fn needs_attention(target: &TargetStatus<'_>) -> bool {
+    is_unusual(target) && !is_off(target)
+}
+
 /// Names the first `count` of `targets` after their state, as in `up: nas, tv`, and counts the rest.
 fn list_names(targets: &[TargetStatus<'_>], count: usize, width: usize) -> String {
     let (named, unnamed) = targets.split_at(count.min(targets.len()));
@@ -119,7 +123,7 @@ fn list_names(targets: &[TargetStatus<'_>], count: usize, width: usize) -> Strin
         parts.push(format!("{}: {}", label(&run[0]), names.join(", ")));
     }
     let more = pluralize(unnamed.len(), "more target");
-    match unnamed.iter().filter(|target| is_unusual(target)).count() {
+    match unnamed.iter().filter(|target| needs_attention(target)).count() {
         _ if unnamed.is_empty() => {}
         0 => parts.push(format!("and {more}")),
         unusual => parts.push(format!("and {more}, {unusual} not up")),
@@ -205,6 +209,12 @@ mod tests {
         let expected = [31, 25, 26, 27, 28, 29, 30, 0].map(|number| format!("device-{number:03}"));
         assert_eq!(tabled(&text)[..8], expected, "{text}");
         assert_eq!(text.matches("device-").count(), 32, "{text}");
+    }
+
+    #[test]
+    fn devices_that_are_off_are_not_counted_as_problems() {
+        let text = fit(&home(100), 12);
+        assert!(text.contains("more") && !text.contains("not up"), "{text}");
     }
 
     #[test]
