@@ -186,6 +186,9 @@ impl Session {
             self.start("tcpmon-manager serve $TCPMON_MANAGER_ARGS", "monitoring ");
             return true;
         }
+        // The reader's devices are up, although few of them answer here.
+        let needs_outage = line.contains("--until-up");
+        assert!(!needs_outage || line.contains(" test "), "only the closed port is down: {line}");
         let command = self.harmless(line);
         if let Some((_, works)) = LASTING.iter().find(|(start, _)| line.starts_with(start)) {
             self.start(&command, works);
