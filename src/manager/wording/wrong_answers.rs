@@ -16,8 +16,9 @@ pub(super) fn describe_wrong_answers(
     names: Names<'_>,
     now: Wall,
 ) -> Option<String> {
-    let rows: Vec<&LiveRow> =
-        board.rows.views_of(target).filter(|row| row.wrong_answers(now).is_some()).collect();
+    // Chance decides which agent gets enough of them first, so naming only that one would blame its site.
+    let mut rows: Vec<&LiveRow> = board.rows.views_of(target).collect();
+    rows.retain(|row| row.wrong_answers(now).is_some() || row.has_recent_wrong_answer());
     let episodes = rows
         .iter()
         .filter_map(|row| Some((names.audience.has_agent(&row.agent), row.wrong_answers(now)?)));

@@ -211,6 +211,11 @@ impl LiveRow {
         }
     }
 
+    /// Returns whether any of the latest probes got a wrong answer.
+    pub(crate) fn has_recent_wrong_answer(&self) -> bool {
+        self.wrong_answers.window.count() > 0
+    }
+
     /// Returns the ongoing episode of wrong answers, if any.
     pub(crate) fn wrong_answers(&self, now: Wall) -> Option<&Episode> {
         self.wrong_answers.episode.as_deref().filter(|episode| !episode.is_over(now))

@@ -214,6 +214,18 @@ fn the_warning_has_the_share_and_the_error_and_ends_after_a_good_hour() {
 }
 
 #[test]
+fn the_warning_names_every_agent_that_has_lately_got_a_wrong_answer() {
+    let mut play = Play::new(&["a", "b", "c"], &["web"], MAJORITY);
+    for (agent, letters) in [("c", "+++++++++++"), ("b", "+++w+++++++"), ("a", "+w+w+w+w+w+")] {
+        for (step, letter) in (1..).zip(letters.chars()) {
+            answer_at(&mut play, agent, 10 * step, letter);
+        }
+    }
+    let warning = play.announced().pop().unwrap();
+    assert!(warning.starts_with("web flapping from a, b (2 of 3): 5 of the last 11"), "{warning}");
+}
+
+#[test]
 fn only_a_streak_of_wrong_answers_during_the_warning_has_to_last() {
     let three_minutes = "w".repeat(19);
     for (before, streak, outage_after_s, expected) in [
