@@ -436,7 +436,9 @@ fn the_advice_about_fleet_files_is_only_in_the_manager() {
     for (name, has_advice) in [("tcpmon-manager", true), ("tcpmon-agent", false)] {
         let binary = std::fs::read(program(name).get_program()).unwrap();
         let binary = String::from_utf8_lossy(&binary);
-        for advice in ["the keys are in docs/reference/", "write \"down_after\": 3", "YOUR-URL"] {
+        for advice in
+            ["the keys are in docs/reference/", "the number as \"down_after\"", "YOUR-URL"]
+        {
             assert_eq!(binary.contains(advice), has_advice, "{name}: {advice}");
         }
     }
