@@ -328,6 +328,8 @@ mod tests {
             ("uddddd", "uddduuuu", 6, "ubbbdd", None),
             ("uddddddd", "udduddu", 6, "ubbbbbbb", Some(7)),
             ("uddddddd", "udduddu", 7, "ubbdbbdd", None),
+            // As of then, the cause has not failed yet.
+            ("uddddd", "uuuudd", 2, "uddddd", None),
             // It has returned within an interval after all.
             ("uddddddu", "uddduuuu", 7, "ubbbbbbu", None),
         ] {

@@ -458,6 +458,7 @@ mod tests {
     use crate::manager::board::tests::{fleet, name, record, rows_of};
     use crate::manager::evaluate::row::RowRecord;
     use crate::model::record::Body;
+    use crate::model::stats::Spans;
 
     #[test]
     fn only_rows_with_new_input_or_an_overdue_result_are_recomputed() {
@@ -471,6 +472,16 @@ mod tests {
         assert_eq!(rows.update_timelines(stale_at), BTreeSet::from([TargetNo(1)]));
         let states = [0, 1].map(|target| rows.timelines().target(TargetNo(target)).state());
         assert_eq!(states, [State::Up, State::Stale]);
+    }
+
+    #[test]
+    fn a_power_cut_changes_the_timeline_of_a_target_that_never_failed() {
+        let mut rows = rows_of(&fleet(&["a"], &["db"], "1"), &[("a", "db", "++++")]);
+        let power_cuts = Spans::new(vec![Span { from: at(12), until: at(28) }]);
+        rows.set_faults(AgentNo(0), NetworkFaults { power_cuts, ..NetworkFaults::default() });
+        rows.update_timelines(at(30));
+        let expected = [(at(0), State::Up), (at(12), State::Stale), (at(28), State::Up)];
+        assert_eq!(*rows.target_timeline(TargetNo(0)).changes, expected);
     }
 
     #[test]

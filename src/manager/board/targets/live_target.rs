@@ -800,6 +800,11 @@ mod tests {
     }
 
     #[test]
+    fn the_wait_of_an_outage_ends_with_its_announcement() {
+        assert_eq!(played("+ x x x").board.targets[WEB].held_since, None);
+    }
+
+    #[test]
     fn only_the_end_of_a_slow_period_may_have_to_last() {
         let play = played("+ +");
         for (was, is, expected) in [

@@ -209,6 +209,19 @@ fn a_receiver_that_selects_no_failed_dependency_hears_of_the_target_itself() {
 }
 
 #[test]
+fn such_a_receiver_still_hears_of_a_later_outage_of_the_target_alone() {
+    let faults = [("vm", 300..400), ("web", 300..400), ("web", 800..900)];
+    let mut rack = Rack::new(10, WEB, &faults);
+    assert_eq!(rack.finish().len(), 4);
+    let view = BoardView { board: &rack.play.board, now: at(1500) };
+    let verdict = view.verdict(
+        &Subject::Target(name("web")),
+        &rack.play.fleet.select(&rack.receiver.rule.targets),
+    );
+    assert_eq!(verdict.known(), Some(Condition::Fine.since(at(902))));
+}
+
+#[test]
 fn such_a_receiver_hears_nothing_of_a_target_whose_cause_it_knows_or_that_is_silenced() {
     let faults = [("host", 300..600), ("vm", 300..600), ("web", 300..600)];
     for targets in [r#"["web", "vm"]"#, r#"["web", "host"]"#] {

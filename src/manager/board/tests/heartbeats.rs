@@ -29,6 +29,13 @@ impl Play {
 }
 
 #[test]
+fn a_job_that_counts_as_up_until_its_deadline_stays_excused_by_its_dead_host() {
+    let mut play = play().depends("backup", &["gateway"]);
+    play.rows(10, "a", &format!("++ {}xx xx xx", "+x ".repeat(30)));
+    assert_eq!(play.verdict(341, "backup"), State::Unreachable);
+}
+
+#[test]
 fn waiting_is_no_blind_spot_but_any_other_lack_of_state_is() {
     let mut play = play();
     for second in (1..1000).step_by(10) {
