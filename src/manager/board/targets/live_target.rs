@@ -801,7 +801,10 @@ mod tests {
 
     #[test]
     fn the_wait_of_an_outage_ends_with_its_announcement() {
-        assert_eq!(played("+ x x x").board.targets[WEB].held_since, None);
+        let mut play = played("+ x x");
+        play.one(41, "a", "web", false);
+        let target = &play.board.targets[WEB];
+        assert!(target.announced.is(Condition::Down) && target.held_since.is_none());
     }
 
     #[test]
