@@ -32,17 +32,21 @@ fn is_broken(what: &str, second: u64, faults: &[Fault]) -> bool {
     of.any(|(_, from, to)| (*from..*to).contains(&second))
 }
 
-fn answers(agent: &str, target: &str, second: u64, faults: &[Fault]) -> bool {
-    let on_the_way: &[&str] = match target {
+/// Returns `target`, followed by its dependencies.
+fn on_the_way(target: &str) -> &'static [&'static str] {
+    match target {
         "db" => &["db", "router"],
         "far" => &["far", "db", "router"],
         "hut" => &["hut", "far", "db", "router"],
         "gateway" => &["gateway"],
         "web" => &["web"],
         _ => &["router"],
-    };
+    }
+}
+
+fn answers(agent: &str, target: &str, second: u64, faults: &[Fault]) -> bool {
     let broken = |what: &&str| is_broken(what, second, faults);
-    !on_the_way.iter().any(broken) && !broken(&agent)
+    !on_the_way(target).iter().any(broken) && !broken(&agent)
 }
 
 /// An agent, what it has recorded, and how much of that the manager has.
@@ -161,7 +165,7 @@ fn random(seed: u64) -> impl FnMut(u64) -> u64 {
 }
 
 /// Checks that the live view and the report have the same outages. If `are_announced`, each must
-/// have been announced once. Returns how many were announced.
+/// have been announced once, unless it is a dependency's that was too brief to confirm. Returns how many were announced.
 fn check(
     round: usize,
     faults: &[Fault],
@@ -178,8 +182,12 @@ fn check(
         let live = Uptime::new(window, &Default::default(), live).outages;
         assert_eq!(live, target.all.uptime.outages, "{round}: {name}: {faults:?} {phases:?}");
         let count = announced.iter().filter(|target| *target == name).count() as u64;
+        let own = live.iter().filter(|outage| {
+            let second = outage.from.since(report.since).as_secs();
+            !on_the_way(name.as_str())[1..].iter().any(|cause| is_broken(cause, second, faults))
+        });
         assert!(
-            !are_announced || count == live.len() as u64,
+            !are_announced || count == own.count() as u64,
             "{round}: {name} announced {count} times: {live:?} {faults:?}"
         );
     }
