@@ -44,8 +44,8 @@ const CALM_DURATION: Duration = Duration::from_secs(90);
 const REPEAT_HELD_FOR: Duration = Duration::from_secs(180);
 /// How long a message may take once no rule holds it back. The receiver's `group_wait` is a second.
 const SENT_WITHIN: Duration = Duration::from_secs(2);
-/// How much longer the calm lasts after agents have started. After a power cut or a router's reboot
-/// at all of a target's sites, its outage is held back for two minutes.
+/// How much longer the calm lasts while targets may be starting. An outage is held back for two minutes
+/// after a power cut or a router's reboot at all of a target's sites, and after its dependency's outage.
 const STARTING_UP: Duration = Duration::from_secs(45);
 /// The history limit in runs where managers are short of space, in bytes.
 const SMALL_HISTORY_LIMIT: u64 = 128 * 1024;
@@ -223,6 +223,10 @@ impl Fleet {
         let started = (0..AGENTS).map(|a| self.started_up_at[a].max(self.router_started_at[a]));
         let recovered_at = clock::mono().max(started.min().expect("a site"));
         let mut damped = self.wait_for_alerts(recovered_at)?;
+        if self.has_target_in_grace() {
+            damped =
+                self.wait_for_alerts(recovered_at.max(self.held_back_at).after(STARTING_UP))?;
+        }
         if self.has_unannounced_repeat() {
             damped = self.wait_for_alerts(clock::mono().after(REPEAT_HELD_FOR - CALM_DURATION))?;
         }

@@ -219,6 +219,14 @@ fn a_repeat_that_begins_just_before_a_calm_is_announced() {
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
+/// In this run, a dependency returns just before a calm, and a target that needs it stays down.
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn a_target_that_stays_down_after_its_dependency_is_announced() {
+    let config = RunConfig { seed: 12_000_064, duration: Duration::from_secs(3600) };
+    run(config).unwrap_or_else(|violation| panic!("{violation}"));
+}
+
 /// In this run, an agent in a crash loop lists its new runs before one of its host's previous boot.
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]

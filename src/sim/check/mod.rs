@@ -803,6 +803,23 @@ impl Fleet {
         })
     }
 
+    /// Returns whether the target `name` is down together with its dependency.
+    fn is_hidden(&self, name: &Name) -> bool {
+        let is_dependency_down = !self.truth.up[0] && !self.operator.is_paused(0);
+        is_dependency_down
+            && number(name).is_some_and(|t| self.operator.depends(t) && !self.truth.up[t])
+    }
+
+    /// Returns whether a target is still unreachable, although its dependency has returned, or was
+    /// paused or taken from it.
+    pub fn has_target_in_grace(&self) -> bool {
+        self.managers.iter().any(|host| {
+            host.enter();
+            let mut rows = host.program.iter().flat_map(SimManager::rows);
+            rows.any(|(target, _, state)| state == State::Unreachable && !self.is_hidden(&target))
+        })
+    }
+
     /// Checks that each manager has the right states, and has sent the right alerts. Those of the
     /// targets that were `damped` a moment ago may still be on their way.
     pub fn check_calm(&mut self, damped: &[(usize, Name)]) -> CheckResult {
@@ -815,11 +832,6 @@ impl Fleet {
                 continue;
             };
             let is_up = |name: &Name| self.truth.up[number(name).expect("one of the operator's")];
-            // Whether the target is down together with its dependency.
-            let is_hidden = |name: &Name| {
-                let depends = number(name).is_some_and(|t| self.operator.depends(t));
-                depends && !self.truth.up[0] && !self.operator.is_paused(0) && !is_up(name)
-            };
             let is_paused = |name: &Name| number(name).is_some_and(|t| self.operator.is_paused(t));
             for agent in &self.agents {
                 let ours = manager.now();
@@ -843,7 +855,7 @@ impl Fleet {
                 let due = is_up(&target);
                 let is_right = match state {
                     _ if is_paused(&target) => state == State::Unknown,
-                    State::Unreachable => is_hidden(&target),
+                    State::Unreachable => self.is_hidden(&target),
                     _ => (state == State::Up) == due && (state == State::Down) != due,
                 };
                 if !is_right {
@@ -852,7 +864,7 @@ impl Fleet {
                 }
             }
             let ours = |(target, ..): &(Name, State, bool)| {
-                number(target).is_some() && (is_paused(target) || !is_hidden(target))
+                number(target).is_some() && (is_paused(target) || !self.is_hidden(target))
             };
             for (target, state, is_damped) in manager.verdicts().into_iter().filter(ours) {
                 let due = is_up(&target);
