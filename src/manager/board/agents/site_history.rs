@@ -58,6 +58,10 @@ impl SiteHistory {
         self.records.apply(epoch, record, at);
         self.records.keep_latest(RECENT_MAX);
         self.is_final = false;
+        // Even a result changes the faults if it is from an earlier run, because it shortens the gap after that.
+        if self.has_passed_faults && self.records.has_run_after(epoch) {
+            self.has_passed_faults = false;
+        }
         if let Body::Path { .. } = record.body {
             self.doubts.review_now();
         }
@@ -206,6 +210,19 @@ mod tests {
         ] {
             let found = [259, 260].map(|second| history.take_new_faults(at(second)));
             assert_eq!(found, [false, is_rebuilt], "{what}");
+        }
+    }
+
+    #[test]
+    fn a_late_result_from_before_a_restart_changes_the_faults_at_once() {
+        let restarted = Epoch(E.0 + 1);
+        for (epoch, second, has_changed) in [(E, 150, true), (restarted, 205, false)] {
+            let mut history = built(None, SiteTimeline::default());
+            history.apply_record(restarted, &record(1, 195, "web", 1, None), at(195));
+            history.take_new_faults(at(200));
+
+            history.apply_record(epoch, &record(200, second, "web", 1, None), at(second));
+            assert_eq!(history.take_new_faults(at(210)), has_changed, "second {second}");
         }
     }
 

@@ -316,6 +316,11 @@ impl SiteRecords {
         self.runs.iter().map(|run| run.last).max().unwrap_or_default()
     }
 
+    /// Returns whether another run has begun after the run `epoch`.
+    pub fn has_run_after(&self, epoch: Epoch) -> bool {
+        self.runs.iter().max_by_key(|run| run.first).is_some_and(|latest| latest.epoch != epoch)
+    }
+
     /// Discards all but the newest `limit` entries from each of this struct's lists.
     pub fn keep_latest(&mut self, limit: usize) {
         keep_latest(&mut self.runs, limit);
