@@ -105,6 +105,7 @@ use crate::base::json;
 use crate::manager::command::audit::{self, EpochAudit};
 use crate::manager::evaluate::health::State;
 use crate::manager::fleet_file;
+use crate::manager::gate::Rule;
 use crate::manager::simulated::{RowState, SimManager};
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
@@ -797,7 +798,7 @@ impl Fleet {
                 manager.verdicts().into_iter().any(|(target, state, _)| {
                     state == State::Down
                         && truth.notified.state(&Subject::Target(first_name(&target))) == "up"
-                        && manager.holds_back_repeat(&Subject::Target(target))
+                        && manager.is_held_by(&Subject::Target(target), Rule::Unsteady)
                 })
             })
         })
@@ -810,13 +811,21 @@ impl Fleet {
             && number(name).is_some_and(|t| self.operator.depends(t) && !self.truth.up[t])
     }
 
-    /// Returns whether a target is still unreachable, although its dependency has returned, or was
-    /// paused or taken from it.
+    /// Returns whether a target that is down still has time to return after its dependency's outage.
     pub fn has_target_in_grace(&self) -> bool {
         self.managers.iter().any(|host| {
             host.enter();
-            let mut rows = host.program.iter().flat_map(SimManager::rows);
-            rows.any(|(target, _, state)| state == State::Unreachable && !self.is_hidden(&target))
+            let Some(manager) = &host.program else { return false };
+            manager.rows().into_iter().any(|(target, _, state)| match state {
+                // The dependency has returned, or was paused or taken from the target.
+                State::Unreachable => !self.is_hidden(&target),
+                // The target has failed just after the dependency's return.
+                State::Down => {
+                    number(&target).is_some_and(|t| self.operator.depends(t))
+                        && manager.is_held_by(&Subject::Target(target), Rule::Grace)
+                }
+                _ => false,
+            })
         })
     }
 

@@ -317,11 +317,11 @@ impl SimManager {
         verdicts
     }
 
-    /// Returns whether the alert for `subject` waits because its outage is a repeat.
-    pub fn holds_back_repeat(&self, subject: &Subject) -> bool {
+    /// Returns whether the alert for `subject` waits because of this `rule`.
+    pub(crate) fn is_held_by(&self, subject: &Subject, rule: Rule) -> bool {
         let board = self.core.board();
         let view = BoardView { board: &board, now: self.core.now() };
-        view.verdict(subject, &Selection::default()).is_held_by(Rule::Unsteady)
+        view.verdict(subject, &Selection::default()).is_held_by(rule)
     }
 
     /// Returns the estimate of how far the named agent's clock is ahead of the manager's, in ms.
