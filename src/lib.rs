@@ -73,15 +73,6 @@
 //! the time as an argument, so that the simulator can run whole fleets in one thread.
 #![forbid(unsafe_code)]
 
-/// Re-exports a module of `compat`, which has the names that earlier releases had in this place.
-macro_rules! old_names {
-    ($module:ident) => {
-        #[cfg(not(test))]
-        #[doc(hidden)]
-        pub use crate::compat::$module::*;
-    };
-}
-
 pub mod agent;
 pub mod base;
 pub mod manager;
@@ -91,9 +82,5 @@ pub mod probe;
 pub mod server;
 pub mod sys;
 
-#[cfg(not(test))]
-mod compat;
 #[cfg(test)]
 mod sim;
-
-old_names!(in_root);

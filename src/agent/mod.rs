@@ -62,8 +62,6 @@ use prober::Prober;
 use recorder::Recorder;
 use spool::{RunPart, Spool};
 
-old_names!(in_agent);
-
 /// A hint that tells the user how to add this agent to a manager's fleet.
 const JOIN_HINT: &str =
     "run tcpmon-manager invite NAME on the manager's host (at its menu's prompt: invite NAME)";

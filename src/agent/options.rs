@@ -24,8 +24,6 @@ use crate::sys::files::{self, KeyFile, KeyHolder};
 use crate::sys::host;
 use crate::sys::log;
 
-old_names!(in_agent_options);
-
 /// Maximum value of `--flush`, the time for which records are batched before being written. Without
 /// that option, they are written at once, but wait this long to be sent to another host.
 const FLUSH_MAX: Duration = Duration::from_secs(10);

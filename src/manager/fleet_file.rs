@@ -28,8 +28,6 @@ use crate::sys::files::{
 };
 use crate::sys::terminal;
 
-old_names!(in_manager_fleet_file);
-
 /// Reads the fleet file as its owner. Returns `None` if the file does not exist.
 pub const READ: FileOperation = FileOperation("@read", |path, _| {
     if !files::exists(path) {

@@ -37,5 +37,3 @@ pub use command::{COMMANDS, main};
 #[cfg(test)]
 #[path = "../sim/fakes/manager.rs"]
 pub mod simulated;
-
-old_names!(in_manager);

@@ -37,8 +37,6 @@ use crate::sys::files::{self, StateFile};
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{Pool, STACK_BYTES, lock};
 
-old_names!(in_manager_shared);
-
 /// Minimum history limit in bytes. A smaller value would delete nearly everything, and most likely
 /// means that the unit was left out.
 pub const HISTORY_LIMIT_MIN: u64 = 1024 * 1024;

@@ -53,8 +53,6 @@ pub(crate) use sample::{FailureDetail, INITIAL_RTO_US, Measurement};
 pub(crate) use target::RECOVERY_INTERVAL;
 pub use target::{ProbeSettings, Recheck, SettingsInterner, Target, Want};
 
-old_names!(in_model);
-
 /// Maximum length of a target, agent or manager name, in bytes.
 pub const NAME_LEN_MAX: usize = 128;
 pub const INTERVAL_MIN: Duration = Duration::from_millis(100);

@@ -18,8 +18,6 @@ use crate::sys::container;
 use crate::sys::log;
 use crate::sys::threads::{self, Pool, STACK_BYTES};
 
-old_names!(in_net_listen);
-
 /// Delay after a failed `accept`.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Timeout for the connection with which [`stop`] wakes the accept loop.

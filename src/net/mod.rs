@@ -20,5 +20,3 @@ pub(crate) mod service_plan;
 pub mod stream;
 pub mod tls;
 pub(crate) mod trust_cache;
-
-old_names!(in_net);

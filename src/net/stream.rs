@@ -8,8 +8,6 @@ use std::time::Duration;
 use crate::model::Mono;
 use crate::sys::clock;
 
-old_names!(in_net_stream);
-
 /// How long [`TimedStream::finish`] waits for the peer to close.
 const FINISH_TIMEOUT: Duration = Duration::from_millis(100);
 /// Limit on the number of reads that [`TimedStream::finish`] performs to discard remaining input.

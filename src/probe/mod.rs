@@ -22,8 +22,6 @@ use crate::net::resolve::Resolver;
 use crate::sys::clock;
 use allowance::Allowance;
 
-old_names!(in_probe);
-
 /// Everything that a check of any kind needs for one probe.
 #[derive(Clone, Copy)]
 pub(crate) struct ProbeRequest<'a> {

@@ -15,8 +15,6 @@ use std::borrow::{Borrow, Cow};
 
 pub(crate) use sentences::wrap_sentences;
 
-old_names!(in_base_text);
-
 /// Maximum length in bytes of a word for which [`closest_match`] suggests a correction.
 const HINT_LEN_MAX: usize = 40;
 

@@ -11,7 +11,5 @@ pub mod receiver;
 pub mod rehearse;
 mod saved;
 
-old_names!(in_manager_alerts);
-
 #[cfg(test)]
 mod tests;

@@ -99,8 +99,6 @@ use unassigned::Unassigned;
 use unwatched::{Unwatched, checks_with_problems};
 use zones::Zones;
 
-old_names!(in_manager_board);
-
 /// How far a stored record may be ahead of the clock and count as current, as happens on a host that
 /// resumes from its last saved time. A later one is from before the clock was set back.
 const AHEAD_MAX: Duration = Duration::from_secs(600);

@@ -13,8 +13,6 @@ use super::{Board, BoardView};
 use crate::manager::silences::Muted;
 use crate::model::Wall;
 
-old_names!(in_manager_board_rounds);
-
 /// Minimum time between evaluation rounds.
 pub const MIN_ROUND_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum time between evaluation rounds.

@@ -2,5 +2,3 @@
 
 pub mod link;
 pub mod retention;
-
-old_names!(in_manager_collect);

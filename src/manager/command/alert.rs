@@ -25,8 +25,6 @@ use crate::net::resolve::Resolver;
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::{clock, host};
 
-old_names!(in_manager_command_alert);
-
 const WARNING: &str = "warning: ";
 
 pub const PROGRAM: Program = Program {

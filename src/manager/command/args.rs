@@ -20,8 +20,6 @@ use crate::sys::cli::{Args, EarlyExit};
 use crate::sys::clock;
 use crate::sys::files::{self, Owner};
 
-old_names!(in_manager_command_args);
-
 /// How old the marker of a missing fleet file must be to count. The manager takes up to two more
 /// seconds to notice.
 const MISSED_AFTER: Duration = Duration::from_secs(8);

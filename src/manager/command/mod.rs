@@ -47,8 +47,6 @@ use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::{child_process, environment, files, terminal};
 use editor::FleetEditor;
 
-old_names!(in_manager_command);
-
 /// Runs a command and returns the text to print on stdout.
 pub type Command = fn(&Args) -> Result<String, EarlyExit>;
 

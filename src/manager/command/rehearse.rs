@@ -23,8 +23,6 @@ use crate::sys::clock;
 use crate::sys::files::FileOperation;
 use crate::sys::files::zoneinfo::ZoneLoader;
 
-old_names!(in_manager_command_rehearse);
-
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager rehearse",
     about: "Shows which alerts a fleet file would have sent for the recorded results, without \

@@ -38,8 +38,6 @@ use crate::model::wording::{Problem, RunResult};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::{files, terminal};
 
-old_names!(in_manager_command_status);
-
 /// The control request for a status that fits a terminal. Its first argument is the number of
 /// lines, and those of the command follow.
 pub(super) const FITTED_REQUEST: &str = "fitted status";

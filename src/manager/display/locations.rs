@@ -19,8 +19,6 @@ use crate::model::wording::{
 };
 use crate::model::{Name, Wall};
 
-old_names!(in_manager_display_locations);
-
 /// Maximum number of locations that a message lists by name.
 const NAMED_MAX: usize = 2;
 

@@ -31,5 +31,3 @@ pub(crate) mod row_driver;
 pub(crate) mod site;
 pub mod suppression;
 pub mod timeline;
-
-old_names!(in_manager_evaluate);

@@ -15,8 +15,6 @@ use crate::model::line::LineEvidence;
 use crate::model::stats::Ratio;
 use crate::model::{INITIAL_RTO_US, Measurement};
 
-old_names!(in_packet_loss);
-
 /// The number of recent connections or requests from which packet loss is estimated.
 const WINDOW_LEN: u32 = u128::BITS;
 /// The delay from which a handshake has lost a packet, in microseconds. It is only 80% of the

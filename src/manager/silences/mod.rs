@@ -34,8 +34,6 @@ use crate::sys::files::StateFile;
 
 pub(crate) use lan::{Whereabouts, site_pattern};
 
-old_names!(in_manager_silences);
-
 /// The maximum number of stored silences. At the limit, the oldest expired one is deleted.
 pub const SILENCES_MAX: usize = 1_000;
 /// The maximum number of maintenance periods per target that can be excluded from uptime, enough

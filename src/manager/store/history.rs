@@ -24,8 +24,6 @@ use crate::sys::journal::{
 };
 use crate::sys::{clock, log};
 
-old_names!(in_manager_store_history);
-
 /// Maximum size of a segment.
 pub const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// Maximum number of agent runs in a history, because each run makes the history slower to open.

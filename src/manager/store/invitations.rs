@@ -21,8 +21,6 @@ use crate::model::{KeyId, Name, Wall};
 use crate::sys::clock;
 use crate::sys::files::{self, KeyFile, KeyHolder, StateFile};
 
-old_names!(in_manager_store_invitations);
-
 /// How long an invitation remains valid.
 pub(crate) const VALID_FOR: Duration = Duration::from_secs(86_400);
 

@@ -11,5 +11,3 @@ pub(crate) mod matching;
 pub mod replay;
 pub mod run_log;
 pub mod tail;
-
-old_names!(in_manager_store);

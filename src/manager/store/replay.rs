@@ -24,8 +24,6 @@ use crate::sys::journal::{
 use crate::sys::threads::STACK_BYTES;
 use crate::sys::{cancellation, files};
 
-old_names!(in_manager_store_replay);
-
 /// Number of records per batch from the read-ahead thread.
 const BATCH_RECORDS: usize = 1024;
 /// The same for [`read_ahead`], whose caller reads the histories of all agents at once.

@@ -41,8 +41,6 @@ pub use script::{Exchange, RawStep, script_json};
 pub(crate) use synonyms::{TARGETS as TARGETS_KEYS, find_written};
 pub(crate) use unknown_keys::{TARGETS_GUESSES, refines_check};
 
-old_names!(in_model_config);
-
 /// The keys that only a TCP target can have.
 const TCP_KEYS: [&str; 5] = ["want", "tls", "server_name", "cert", "script"];
 

@@ -21,8 +21,6 @@ use errors::ErrorClass;
 use happy_eyeballs::Attempt;
 pub use happy_eyeballs::CloseSurplus;
 
-old_names!(in_net_dial);
-
 /// The pause before each retry.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
 

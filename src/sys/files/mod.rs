@@ -36,8 +36,6 @@ pub(crate) mod zoneinfo;
 
 use disk::FileMode;
 
-old_names!(in_sys_files);
-
 pub use disk::FileMetadata as Stamp;
 pub use edit::replace_if_unchanged;
 pub(crate) use edit::{Account, OthersAccess, compare_and_replace, has_acl};

@@ -95,9 +95,6 @@ const RESTRICTIONS: [Restriction; 4] = [
     },
 ];
 
-/// Holds the library paths of earlier releases, and therefore refers to every layer.
-const COMPAT: &str = "compat";
-
 /// Returns whether `path` is `module` or lies inside it.
 fn is_within(path: &str, module: &str) -> bool {
     path.strip_prefix(module).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
@@ -108,7 +105,6 @@ fn library(sources: &[Source]) -> impl Iterator<Item = &Source> {
     sources.iter().filter(|source| {
         source.path.starts_with("src/")
             && !source.path.starts_with("src/bin/")
-            && source.module() != COMPAT
             && !source.product().is_empty()
     })
 }
@@ -117,7 +113,7 @@ impl Layers {
     /// Returns the name of the submodule that contains `path`.
     fn submodule<'p>(&self, path: &'p str) -> Option<&'p str> {
         let name = path.strip_prefix(self.parent)?.split("::").next()?;
-        if name.is_empty() || name == COMPAT { None } else { Some(name) }
+        if name.is_empty() { None } else { Some(name) }
     }
 
     fn position(&self, name: &str) -> Option<usize> {
@@ -245,7 +241,7 @@ fn public_names(code: &str) -> Vec<&str> {
 /// Returns the public items that no product code uses. The compiler only warns about private ones.
 fn unused_public_items(sources: &[Source]) -> Vec<String> {
     let mut counts: HashMap<&str, usize> = HashMap::new();
-    for source in sources.iter().filter(|source| source.module() != COMPAT) {
+    for source in sources {
         for word in source.product().split(|c| !is_identifier_char(c)) {
             *counts.entry(word).or_default() += 1;
         }

@@ -25,8 +25,6 @@ use crate::model::{ByName, Name, Wall};
 
 use arrivals::{Arrival, Arrivals, LinkChange};
 
-old_names!(in_manager_alerts_rehearse);
-
 /// An outage that was reported in a notification. If its end was not reported, the span ends at
 /// [`Wall::LAST`].
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -35,8 +35,6 @@ pub use rows::{AddOutcome, add_rows};
 pub(super) use typed::is_setting;
 pub use typed::parse_typed_targets;
 
-old_names!(in_manager_command_add);
-
 /// Maximum number of names that a message lists.
 const LISTED_NAMES_MAX: usize = 8;
 const DRY_RUN: &str = "--dry-run";
