@@ -2,7 +2,7 @@
 //!
 //! The library is the code of those programs. Start with [`probe::tcp::probe_tcp`] to check a
 //! service, with [`manager::store::replay`] to read what a manager has stored, or with
-//! [`model::config`] to read a fleet file. Most other items are parts of these.
+//! [`fleet::parse_fleet`] to read a fleet file. Most other items are parts of these.
 //!
 //! # Probing a target
 //!
@@ -75,6 +75,10 @@
 
 pub mod agent;
 pub mod base;
+pub mod config;
+pub mod fleet;
+pub mod line;
+pub mod link;
 pub mod manager;
 pub mod model;
 pub mod net;

@@ -10,8 +10,7 @@ use crate::base::error::Result;
 use crate::base::json::{self, Field};
 use crate::base::memory;
 use crate::base::units::{AddressFilter, timestamp};
-use crate::model::config::AGENT_CONFIG_BYTES_MAX;
-use crate::model::config::{self, Problem};
+use crate::config::{self, AGENT_CONFIG_BYTES_MAX, Problem};
 use crate::model::{Id, Name, Revision, Target, Wall};
 use crate::sys::files::{self, StateFile};
 use crate::sys::log::{self, LogLimit};
@@ -196,8 +195,8 @@ fn parse(bytes: &[u8]) -> Result<(Revision, Vec<Target>), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::link::protocol::content_hash;
     use crate::model::ContentHash;
-    use crate::net::link::protocol::content_hash;
 
     fn revision(owner: u64, counter: u64, hash: u64) -> Revision {
         Revision {
@@ -257,7 +256,7 @@ mod tests {
     fn the_saved_configuration_has_no_key_that_the_previous_release_rejects() {
         let fleet = br#"{"targets":["a h:1","b http://h/",
             {"name":"c","address":"h:80","script":{"preset":"http","headers":{"Accept":"${KEY}"}}}]}"#;
-        let fleet = config::parse_fleet(fleet, config::KeyRule::Waived).unwrap();
+        let fleet = crate::fleet::parse_fleet(fleet, crate::fleet::KeyRule::Waived).unwrap();
         let variable = |_: &str| Some("hunter2".to_string());
         let targets: Vec<Target> =
             fleet.targets.iter().map(|target| fleet.resolved_in(target, &variable)).collect();

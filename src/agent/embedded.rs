@@ -13,11 +13,11 @@ use super::link::{accept, session};
 use super::options::AgentOptions;
 use super::{Agent, start};
 use crate::base::error::{Context, Result};
+use crate::line::path::Contact;
+use crate::link::channel;
 use crate::model::Name;
-use crate::net::link::channel;
 use crate::net::listen;
 use crate::net::resolve::Resolver;
-use crate::probe::path::Contact;
 use crate::sys::files::{self, DirLock};
 use crate::sys::threads::{self, STACK_BYTES};
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use super::heartbeat_body::reported_failure;
 use super::prober::Prober;
 use crate::base::text::redact::{Redactor, redact_message};
-use crate::model::config::quoted;
+use crate::config::quoted;
 use crate::model::heartbeat::{PATH_PREFIX, SecretHash};
 use crate::net::http::reply::Reply;
 use crate::net::http::request::{Method, Request, Upload};

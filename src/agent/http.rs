@@ -12,8 +12,8 @@ use super::Agent;
 use super::heartbeat_route::HeartbeatRoute;
 use crate::base::error::Result;
 use crate::base::units::{AddressFilter, parse_seconds};
+use crate::config::{Exchange, MODULE_DEFAULT, MODULE_TIMEOUT_MAX, ProbeModule};
 use crate::model::budget::{Cost, Resource};
-use crate::model::config::{Exchange, MODULE_DEFAULT, MODULE_TIMEOUT_MAX, ProbeModule};
 use crate::model::metrics::{self, Exposition, PHASES, seconds, tls_metrics};
 use crate::model::record::phase_keys;
 use crate::model::{

@@ -13,16 +13,15 @@ use crate::base::error::{Error, ErrorKind, Result};
 use crate::base::hint;
 use crate::base::json::Field;
 use crate::base::units::AddressScope;
+use crate::link::channel::{self, LocalEndpoint};
+use crate::link::protocol::Role;
 use crate::model::invitation::Invitation;
 use crate::model::key::Key;
 use crate::model::{Id, Name};
-use crate::net::link::channel::{self, LocalEndpoint};
-use crate::net::link::protocol::Role;
 use crate::net::resolve::Resolver;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
-use crate::sys::clock;
 use crate::sys::files::{self, FileOperation};
-use crate::sys::log;
+use crate::sys::{clock, log};
 
 /// Maximum number of positional arguments. A pasted invitation may be split into several words, and
 /// may include the command itself.

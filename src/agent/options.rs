@@ -12,17 +12,16 @@ use crate::base::error::{Error, Result};
 use crate::base::units::{
     AddressFilter, HostPort, HttpUrl, format_duration, parse_duration, parse_size_at_least,
 };
+use crate::config::{self, MODULE_DEFAULT, MODULES_BYTES_MAX, ProbeModule};
 use crate::model::Name;
 use crate::model::alert::{Endpoint, PayloadFormat};
-use crate::model::config::{self, MODULE_DEFAULT, MODULES_BYTES_MAX, ProbeModule};
 use crate::model::key::Key;
 use crate::net::delivery::Webhook;
 use crate::net::http::access::{self, Access};
 use crate::net::listen;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::files::{self, KeyFile, KeyHolder};
-use crate::sys::host;
-use crate::sys::log;
+use crate::sys::{host, log};
 
 /// Maximum value of `--flush`, the time for which records are batched before being written. Without
 /// that option, they are written at once, but wait this long to be sent to another host.

@@ -11,6 +11,7 @@ use super::routine::{Routine, Trend, results_to_confirm};
 use super::spool::Spool;
 
 use crate::base::sort::CompactSort;
+use crate::link::protocol::{HostUptime, STALE_TARGETS_MAX, TargetNow};
 use crate::model::heartbeat::JobRun;
 use crate::model::line::LineEvidence;
 use crate::model::record::Body;
@@ -18,11 +19,9 @@ use crate::model::{
     Failure, INTERVAL_MIN, Mono, Name, PathState, Sample, Target, TargetAddress, Tls, Wall, micros,
     millis,
 };
-use crate::net::link::protocol::{HostUptime, STALE_TARGETS_MAX, TargetNow};
-use crate::sys::clock;
-use crate::sys::files;
 use crate::sys::log::LogLimit;
 use crate::sys::threads::lock;
+use crate::sys::{clock, files};
 
 /// The smallest shift of the wall clock, relative to the monotonic clock, that is taken to mean
 /// that the clock was set.

@@ -7,9 +7,9 @@ use super::{active_config, joined};
 use crate::base::error::Result;
 use crate::base::json::{self, Field, Value, object_fields};
 use crate::base::units::HostPort;
+use crate::link::protocol::Hello;
 use crate::model::key::Key;
 use crate::model::{Id, KeyId, Name};
-use crate::net::link::protocol::Hello;
 use crate::sys::files::StateFile;
 use crate::sys::log;
 

@@ -11,9 +11,9 @@
 
 use super::spool::{RunPart, Spool};
 use crate::base::sort::CompactSort;
+use crate::link::protocol::{EpochRange, Fork};
 use crate::model::Epoch;
 use crate::model::record::{self, GapReason, Record, SEQ_MAX};
-use crate::net::link::protocol::{EpochRange, Fork};
 use crate::sys::journal::Follower;
 
 /// Returns the epoch ID that an agent run started with, given any of its later IDs. A run gets a

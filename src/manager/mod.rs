@@ -4,12 +4,9 @@
 //! The submodules are declared in layers, lowest first. No module depends on a higher layer.
 
 #[macro_use]
-mod clock_step;
-
 pub mod evaluate;
 pub mod fleet_file;
 pub mod silences;
-mod webhook_format;
 
 pub(crate) mod gate;
 
@@ -20,15 +17,13 @@ pub mod store;
 
 pub mod alerts;
 pub mod collect;
-pub mod exporter;
-mod pins;
+pub mod export;
 pub mod runtime;
 pub mod shared;
 
 pub mod history;
 
-pub mod display;
-pub(crate) mod web;
+pub mod view;
 
 pub mod command;
 

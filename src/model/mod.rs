@@ -12,7 +12,6 @@ pub mod alert;
 pub(crate) mod budget;
 mod certificate;
 mod check_kind;
-pub mod config;
 pub(crate) mod cron;
 mod dns_check;
 mod goal;

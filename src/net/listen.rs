@@ -13,10 +13,8 @@ use std::time::Duration;
 
 use crate::base::error::{Context, Result, tidy_os_message};
 use crate::base::units::{Host, HostPort};
-use crate::sys::clock;
-use crate::sys::container;
-use crate::sys::log;
 use crate::sys::threads::{self, Pool, STACK_BYTES};
+use crate::sys::{clock, container, log};
 
 /// Delay after a failed `accept`.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -260,10 +258,9 @@ mod tests {
         let (sender, results) = mpsc::channel();
         let job = move || {
             let parsed = crate::base::json::parse(line.as_bytes()).is_ok();
-            let message = crate::net::link::protocol::Message::parse(line.as_bytes()).is_ok();
+            let message = crate::link::protocol::Message::parse(line.as_bytes()).is_ok();
             let config =
-                crate::model::config::parse_agent_config(line.as_bytes(), &Default::default())
-                    .is_ok();
+                crate::config::parse_agent_config(line.as_bytes(), &Default::default()).is_ok();
             sender.send((parsed, message, config)).unwrap();
         };
         Pool::new("test", STACK_BYTES, 1).run(job).unwrap();

@@ -1,5 +1,5 @@
 //! Networking: name resolution, connecting and listening with deadlines and connection limits, and
-//! the protocols on top (TLS, HTTP and the link between agent and manager).
+//! the protocols on top (TLS, HTTP, DNS and the delivery of alerts).
 
 pub mod backoff;
 pub(crate) mod connection;
@@ -11,7 +11,6 @@ pub mod dial;
 pub(crate) mod dns;
 pub mod graceful_close;
 pub mod http;
-pub mod link;
 pub mod listen;
 pub(crate) mod ping;
 pub(crate) mod position;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use crate::model::Mono;
 
 /// The time to wait for a reply that may be late rather than lost.
-pub(super) const PATIENT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const PATIENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The usual initial TTL, with which a ping reaches any host.
-pub(super) const ECHO_TTL: u8 = 64;
+pub(crate) const ECHO_TTL: u8 = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
@@ -41,17 +41,17 @@ pub(crate) struct HopPing {
     pub ttl: u8,
     pub timeout: Duration,
     pub sent: Mono,
-    pub(super) purpose: Purpose,
+    pub(crate) purpose: Purpose,
 }
 
 impl HopPing {
     /// Returns a ping that reaches `destination`, or a connection to it.
-    pub(super) fn direct(destination: IpAddr, purpose: Purpose, sent: Mono) -> HopPing {
+    pub(crate) fn direct(destination: IpAddr, purpose: Purpose, sent: Mono) -> HopPing {
         HopPing { destination, ttl: ECHO_TTL, timeout: PATIENT_TIMEOUT, sent, purpose }
     }
 
     /// Returns whether the ping is meant to reach its destination, rather than a router on the way.
-    pub(super) fn is_direct(&self) -> bool {
+    pub(crate) fn is_direct(&self) -> bool {
         self.ttl == ECHO_TTL
     }
 

@@ -9,9 +9,7 @@ mod dns;
 pub(crate) mod heartbeat;
 pub(crate) mod hop;
 pub(crate) mod http;
-pub(crate) mod path;
 mod ping;
-pub(crate) mod quality;
 pub mod schedule;
 pub mod tcp;
 

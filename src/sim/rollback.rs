@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use super::fleet::{Fleet, TARGETS, finding};
 use crate::agent::simulated::{SimAgent, sample};
+use crate::link::protocol::{Message, Status};
 use crate::manager::simulated::SimLink;
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, FailureKind, Mono};
-use crate::net::link::protocol::{Message, Status};
 use crate::sys::clock;
 
 /// Maximum number of records between the snapshot and the restore.

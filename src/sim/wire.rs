@@ -7,9 +7,9 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use crate::agent::simulated::SimSession;
+use crate::link::protocol::IDLE_TIMEOUT_S;
 use crate::manager::simulated::SimLink;
 use crate::model::{Epoch, Mono};
-use crate::net::link::protocol::IDLE_TIMEOUT_S;
 use crate::sys::clock::simulated::SeededRng;
 
 /// The number of bytes in flight at which a sender blocks.

@@ -2,11 +2,11 @@
 
 use std::net::{SocketAddr, TcpListener};
 
+use tcpmon::link::channel::{self, Channel, ChannelWriter, LocalEndpoint};
+use tcpmon::link::protocol::{EpochRange, Message, Role, Status};
 use tcpmon::model::key::Identity;
 use tcpmon::model::record::{self, Body, SeqSpan};
 use tcpmon::model::{Epoch, Failure, FailureKind, Mono, Name, Phases, Sample, Wall};
-use tcpmon::net::link::channel::{self, Channel, ChannelWriter, LocalEndpoint};
-use tcpmon::net::link::protocol::{EpochRange, Message, Role, Status};
 use tcpmon::sys::clock;
 
 use crate::support::{SCRIPT_TIMEOUT, name};

@@ -5,9 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use tcpmon::fleet::{KeyRule, parse_fleet};
 use tcpmon::manager::board::Board;
 use tcpmon::manager::silences::Silences;
-use tcpmon::model::config::{KeyRule, parse_fleet};
 use tcpmon::model::record::{Body, Record};
 use tcpmon::model::{Epoch, Failure, FailureKind, Name, Sample, Wall};
 use tcpmon::sys::clock;

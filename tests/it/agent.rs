@@ -6,10 +6,10 @@ use std::path::Path;
 use std::process::Command;
 
 use tcpmon::base::json;
+use tcpmon::link::protocol::encryption::sealed_len;
+use tcpmon::link::protocol::{Hello, LINE_BYTES_MAX, Message, Role};
 use tcpmon::model::record::{Body, Record};
 use tcpmon::model::{Id, Wall};
-use tcpmon::net::link::protocol::encryption::sealed_len;
-use tcpmon::net::link::protocol::{Hello, LINE_BYTES_MAX, Message, Role};
 
 use super::support::{Peer, Running, manager, program, run, until, verdict};
 

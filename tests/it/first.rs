@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, SystemTime};
 
+use tcpmon::fleet::KeyRule;
 use tcpmon::manager::shared::{ManagerOptions, Shared};
-use tcpmon::model::config::KeyRule;
 use tcpmon::sys::clock;
 
 use super::support::{Finished, Running, Site, program, run, run_with, until};

@@ -5,7 +5,7 @@ use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
-use tcpmon::model::config::agent_config_json;
+use tcpmon::config::agent_config_json;
 use tcpmon::model::record::{Body, Record};
 use tcpmon::model::script::Script;
 use tcpmon::model::script::preset::{Preset, mysql_login, mysql_packet};

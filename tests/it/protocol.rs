@@ -12,9 +12,9 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
 use tcpmon::base::json::{self, Value};
+use tcpmon::link::protocol::{Hello, Message, Role, content_hash};
 use tcpmon::model::Wall;
 use tcpmon::model::record::Record;
-use tcpmon::net::link::protocol::{Hello, Message, Role, content_hash};
 
 use crate::support::{Peer, Running, manager, program};
 

@@ -9,11 +9,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use tcpmon::base::json::{self, Kind, Value};
-use tcpmon::model::alert::AlertRule;
-use tcpmon::model::config::{
-    AGENTS_MAX, Defaults, Entry, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule, PageSettings,
-    ProbeModule, RawStep, TARGETS_MAX, parse_fleet, parse_modules, settings,
+use tcpmon::config::{
+    AGENTS_MAX, Entry, ProbeModule, RawStep, TARGETS_MAX, parse_modules, settings,
 };
+use tcpmon::fleet::{
+    Defaults, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule, PageSettings, parse_fleet,
+};
+use tcpmon::model::alert::AlertRule;
 use tcpmon::model::influx::ExportRule;
 use tcpmon::model::maintenance::Maintenance;
 use tcpmon::model::script::preset;

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tcpmon::model::config::agent_config_json;
+use tcpmon::config::agent_config_json;
 use tcpmon::model::record::{Body, Record};
 use tcpmon::model::script::preset::Preset;
 use tcpmon::model::script::{Expect, Script, Step};

@@ -98,7 +98,7 @@ test_library() {
     CARGO_PROFILE_TEST_OPT_LEVEL=z CARGO_PROFILE_TEST_CODEGEN_UNITS=16 CARGO_PROFILE_TEST_DEBUG=false \
         CARGO_PROFILE_TEST_DEBUG_ASSERTIONS=false \
         sh tests/filters.sh run sh docs/packaging/dynamic.sh armhf test --lib -- \
-        crc32:: crypto:: files:: journal:: json:: model:: protocol:: record:: schedule:: spool:: stats:: tls:: units:: \
+        config:: crc32:: crypto:: files:: fleet::catalogue fleet::edit fleet::import journal:: json:: model:: protocol:: record:: schedule:: spool:: stats:: tls:: units:: \
         --skip spool::tests::short_runs_cost --skip spool::tests::when_sums_are_not_enough --skip compact::tests::whatever_is_thinned \
         --skip tls::tests::missing_or_changed_bytes
 }

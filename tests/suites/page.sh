@@ -31,7 +31,7 @@ fi
 # The files of the script share their names, so only the whole shows which are unused or undeclared.
 # shellcheck disable=SC2086
 biome ci --error-on-warnings --skip=correctness/noUnusedVariables $sources
-cat src/manager/web/script/*.js >"$tools/whole.js"
+cat src/manager/view/web/script/*.js >"$tools/whole.js"
 biome lint --error-on-warnings --only=correctness/noUnusedVariables --only=correctness/noUndeclaredVariables \
     --only=suspicious/noRedeclare "$tools/whole.js"
 

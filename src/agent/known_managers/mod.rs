@@ -19,10 +19,10 @@ use super::spool::RunPart;
 use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::json::object_fields;
+use crate::link::protocol::{EpochRange, Fork, Hello, IDLE_TIMEOUT_S};
 use crate::model::key::{Key, Rights};
 use crate::model::record::SEQ_MAX;
 use crate::model::{Epoch, Id, Mono, Name};
-use crate::net::link::protocol::{EpochRange, Fork, Hello, IDLE_TIMEOUT_S};
 use crate::sys::files::StateFile;
 use crate::sys::journal::InFlight;
 use crate::sys::log;
@@ -517,8 +517,8 @@ impl KnownManager {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::link::protocol::Role;
     use crate::model::Wall;
-    use crate::net::link::protocol::Role;
 
     impl KnownManagers {
         /// What is in these runs, as the manager of this name calls it, with the number before each

@@ -9,14 +9,12 @@ use super::session::{Session, admit};
 use crate::agent::Agent;
 use crate::agent::known_managers::Activity;
 use crate::base::error::{Context, Result};
+use crate::link::channel::{self, AcceptError, Channel, ChannelReader, ChannelWriter};
+use crate::link::protocol::{Hello, Message, Open, handshake};
 use crate::model::key::Key;
 use crate::net::connection_limiter::ConnectionLimiter;
-use crate::net::link::channel::{self, AcceptError, Channel, ChannelReader, ChannelWriter};
-use crate::net::link::protocol::handshake;
-use crate::net::link::protocol::{Hello, Message, Open};
-use crate::sys::clock;
-use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES, lock};
+use crate::sys::{clock, log};
 
 /// Records that are still unacknowledged after this long have probably not reached the manager.
 const UNDELIVERED_AFTER: Duration = Duration::from_secs(20);

@@ -12,16 +12,15 @@ use super::session::{self, Session};
 use crate::agent::{Agent, JOIN_HINT};
 use crate::base::error::{Error, ErrorKind, Result};
 use crate::base::units::HostPort;
+use crate::line::path::{Contact, Dialled};
+use crate::link::channel::{self, Channel};
 use crate::model::key::Key;
 use crate::model::{FailureKind, Id};
 use crate::net::backoff::backoff_delay;
 use crate::net::dial::DialResult;
-use crate::net::link::channel::{self, Channel};
 use crate::net::resolve::Resolver;
-use crate::probe::path::{Contact, Dialled};
-use crate::sys::clock;
-use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES};
+use crate::sys::{clock, log};
 
 /// How often an agent that is waiting to reconnect checks whether to retry early. It does so if its
 /// network has recovered, or if a connection attempt is needed to test the network.

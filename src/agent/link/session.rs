@@ -6,25 +6,21 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
 use crate::agent::known_managers::{Activity, FORKS_MAX, KnownManagers};
-use crate::agent::recorder;
 use crate::agent::rollbacks::{self, ForkSearch};
 use crate::agent::spool::RunPart;
-use crate::agent::{Agent, lock};
+use crate::agent::{Agent, lock, recorder};
 use crate::base::text::truncate;
 use crate::base::units::pluralize;
-use crate::model::config::AGENT_CONFIG_BYTES_MAX;
+use crate::config::AGENT_CONFIG_BYTES_MAX;
+use crate::line::path::Contact;
+use crate::link::channel::{ChannelReader, LocalEndpoint};
+use crate::link::protocol::flow_control::SendWindow;
+use crate::link::protocol::handshake::Refusal;
+use crate::link::protocol::{self, Cursor, EpochRange, Fork, Hello, Message, Offer, Role, Status};
 use crate::model::key::{Key, Rights};
 use crate::model::{Epoch, Mono, Revision, TEXT_LEN_MAX};
-use crate::net::link::channel::{ChannelReader, LocalEndpoint};
-use crate::net::link::protocol::flow_control::SendWindow;
-use crate::net::link::protocol::handshake::Refusal;
-use crate::net::link::protocol::{
-    self, Cursor, EpochRange, Fork, Hello, Message, Offer, Role, Status,
-};
 use crate::net::listen;
-use crate::probe::path::Contact;
-use crate::sys::clock;
-use crate::sys::log;
+use crate::sys::{clock, log};
 
 /// Maximum number of rejected configurations to log per minute.
 const REJECTED_LINES_MAX: usize = 10;
@@ -563,12 +559,12 @@ mod tests {
     use std::path::Path;
 
     use crate::agent::simulated::{FLUSH_DEFAULT, SimAgent, SimSession};
-    use crate::model::config::agent_config_json;
-    use crate::model::record::{Body, GapReason, Record, SEQ_MAX};
-    use crate::model::{Epoch, FailureKind, Id, Mono, Name, ProbeSettings, Revision, Target, Wall};
-    use crate::net::link::protocol::{
+    use crate::config::agent_config_json;
+    use crate::link::protocol::{
         self, Cursor, EpochRange, Fork, Hello, Message, Offer, Role, Status,
     };
+    use crate::model::record::{Body, GapReason, Record, SEQ_MAX};
+    use crate::model::{Epoch, FailureKind, Id, Mono, Name, ProbeSettings, Revision, Target, Wall};
     use crate::probe::hop::HopReply;
     use crate::sys::clock;
     use crate::sys::clock::simulated::{self as time, SeededRng};

@@ -1,18 +1,18 @@
-//! Connects the prober to the evidence that [`crate::probe::path`] gathers about the line: records
+//! Connects the prober to the evidence that [`crate::line::path`] gathers about the line: records
 //! it, and reports it to managers.
 
 use std::time::Duration;
 
 use super::{PoolState, Prober, lock};
 use crate::base::units::Cidr;
+use crate::line::path::{Subject, TracedPath};
+use crate::line::quality::{FirstPacket, Quality};
 use crate::model::line::{
     HostPosition, LineEvidence, LineQuality, LineSettings, LineStatus, Trace,
 };
 use crate::model::{Measurement, Mono, Sample, Target, micros};
 use crate::net::listen;
 use crate::net::position::HostNetwork;
-use crate::probe::path::{Subject, TracedPath};
-use crate::probe::quality::{FirstPacket, Quality};
 
 /// How often to look up this host's own addresses, which DHCP may change.
 const OWN_ADDRESSES_INTERVAL: Duration = Duration::from_secs(60);

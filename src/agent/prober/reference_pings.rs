@@ -1,5 +1,5 @@
 //! The `path` thread, which sends the agent's own pings and runs the timers of
-//! [`crate::probe::path`].
+//! [`crate::line::path`].
 
 use std::sync::{Arc, Once};
 

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use crate::base::units::Family;
+use crate::line::path::{Findings, PathMonitor};
 use crate::model::Mono;
 use crate::net::position::HostNetwork;
-use crate::probe::path::{Findings, PathMonitor};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// A route that is first missed later than this is not the cause of a failure.

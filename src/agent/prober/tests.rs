@@ -242,7 +242,7 @@ fn a_late_answer_brings_the_next_probe_forward() {
 
 #[test]
 fn only_the_first_packet_of_a_probe_measures_the_line() {
-    use crate::probe::quality::FirstPacket::{Answered, Late, Lost};
+    use crate::line::quality::FirstPacket::{Answered, Late, Lost};
     let target = every("web", Duration::from_secs(10));
     for (why, connect, tries, expected) in [
         (None, Some(900), 1, Some(Answered(Some(900)))),

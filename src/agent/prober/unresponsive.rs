@@ -1,4 +1,4 @@
-//! Connects the prober to [`crate::probe::path`], which defers the results of unanswered probes
+//! Connects the prober to [`crate::line::path`], which defers the results of unanswered probes
 //! until it has determined whether the agent's own network is at fault.
 
 use std::net::{IpAddr, SocketAddr};
@@ -13,20 +13,19 @@ use crate::agent::recorder::uptime_at;
 use crate::base::text::truncate;
 use crate::base::units::{AddressScope, Family};
 
+use crate::link::protocol::HostUptime;
 use crate::model::line::LineEvidence;
 use crate::model::record::{Body, Record};
 use crate::model::{
     FailureKind, INTERVAL_MAX, Mono, PathFault, PathState, Router, Sample, TEXT_LEN_MAX, Target,
     Wall, Want,
 };
-use crate::net::link::protocol::HostUptime;
 
-use crate::probe::path::{
+use crate::line::path::{
     Action, Contact, Fault, Findings, Observation, PathMonitor, PathSummary, Response, is_web_port,
 };
 use crate::probe::schedule::{ConnectOutcome, Job, host_no};
-use crate::sys::clock;
-use crate::sys::files;
+use crate::sys::{clock, files};
 
 /// Maximum size of the file that stores probe results whose cause is still undecided.
 const FILE_BYTES_MAX: usize = 4 << 20;

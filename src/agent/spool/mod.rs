@@ -29,17 +29,15 @@ use size_limit::SpaceLimits;
 
 use super::run_log::RunLog;
 use crate::base::error::{Error, Result};
+use crate::link::protocol::EpochRange;
 use crate::model::record::{Body, GapReason};
 use crate::model::{Epoch, Id, Mono, Wall};
-use crate::net::link::protocol::EpochRange;
-use crate::sys::clock;
-use crate::sys::files;
 use crate::sys::journal::{
     Appender, Depth, Follower, InFlight, Index, SegmentHeader, SyncJob, gap_of, list_segments,
 };
-use crate::sys::log;
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, STACK_BYTES, lock};
+use crate::sys::{clock, files, log};
 
 /// Maximum delay between creating a record and writing it. A longer [`SpoolOptions::flush`] applies
 /// only to routine results.

@@ -10,20 +10,18 @@ use std::time::Duration;
 use super::receiver::{Receiver, ReceiverState};
 use super::saved::SavedReceiver;
 use crate::base::error::Result;
+use crate::fleet::{Fleet, Selection};
 use crate::manager::board::BoardView;
-use crate::manager::clock_step::ClockStep;
+use crate::manager::evaluate::clock_step::ClockStep;
 use crate::manager::shared::Shared;
 use crate::model::alert::{AlertRule, Notification, Subject, TimedCondition};
-use crate::model::config::{Fleet, Selection};
 use crate::model::{Mono, Name, Wall};
 use crate::net::delivery::{Attempt, Receipt, deliver_with, prefetch_server};
 use crate::net::http::{DeliveryError, Dialer};
-use crate::sys::clock;
-use crate::sys::environment;
 use crate::sys::files::StateFile;
-use crate::sys::log;
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, STACK_BYTES, lock};
+use crate::sys::{clock, environment, log};
 
 /// Maximum time that an idle delivery thread waits before it checks for work.
 const IDLE_WAIT_MAX: Duration = Duration::from_secs(60);

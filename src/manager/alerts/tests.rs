@@ -7,11 +7,11 @@ use super::receiver::{Receiver, ReceiverState};
 use crate::base::error::Error;
 use crate::base::json::Field;
 use crate::base::time_zone::Zone;
+use crate::fleet::{Fleet, FleetGroup, KeyRule, Selection, parse_fleet};
 use crate::manager::board::rounds::Rounds;
 use crate::manager::board::{Board, LinkState, Origin};
 use crate::manager::silences::Muted;
 use crate::model::alert::{AlertEvent, Condition};
-use crate::model::config::{Fleet, FleetGroup, KeyRule, Selection, parse_fleet};
 use crate::model::line::{Hop, LineAddresses, LineEvidence, LineQuality, LineStatus, Trace};
 use crate::model::record::{Body, Record};
 use crate::model::{

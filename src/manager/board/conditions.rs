@@ -13,10 +13,10 @@ use super::subject::SubjectIndex;
 use super::targets::LiveTarget;
 use super::{Board, LiveAgent};
 use crate::base::sort::CompactSort;
+use crate::fleet::{Catalogue, Selection};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::gate::{self, Facts, Verdict};
 use crate::model::alert::{AlertEvent, Change, Condition, Subject, TimedCondition};
-use crate::model::config::{Catalogue, Selection};
 use crate::model::maintenance::Pattern;
 use crate::model::{Name, Wall};
 

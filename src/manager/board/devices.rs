@@ -8,10 +8,10 @@ use std::net::IpAddr;
 
 use super::Board;
 use crate::base::units::AddressScope;
+use crate::fleet::{BUILT_IN, Fleet, FleetTarget};
 use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::silences::Whereabouts;
 use crate::model::Name;
-use crate::model::config::{BUILT_IN, Fleet, FleetTarget};
 
 /// The devices of all sites.
 #[derive(Debug, Default)]

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use crate::base::json::object_fields;
 use crate::base::text::truncate;
+use crate::fleet::Catalogue;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::alert::Change;
-use crate::model::config::Catalogue;
 use crate::model::{Name, Wall};
 
 /// Maximum number of events kept.

@@ -3,12 +3,12 @@
 use super::Board;
 use super::shared_agent::visible_problem;
 use super::subject::SubjectIndex;
+use crate::fleet::Selection;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::manager::gate::Facts;
 use crate::manager::gate::target::hold_recovery;
 use crate::model::alert::{Condition, Subject};
-use crate::model::config::Selection;
 use crate::model::wording::Problem;
 use crate::model::{Name, Wall};
 

@@ -3,13 +3,13 @@
 //! Such a receiver follows the alert about the dependency, so it is spared the same short and repeated outages.
 
 use super::Board;
+use crate::fleet::Selection;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::lost_target::failed_since;
 use crate::manager::gate::Facts;
 use crate::model::Wall;
 use crate::model::alert::{Condition, TimedCondition};
-use crate::model::config::Selection;
 
 impl Board {
     /// Adapts the `facts` about `target` to an `audience` that may know nothing of its failed dependencies.

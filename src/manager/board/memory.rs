@@ -3,7 +3,7 @@
 use super::Board;
 use super::rows::TrustHistory;
 use crate::base::json::object_fields;
-use crate::model::config::TargetId;
+use crate::fleet::TargetId;
 use crate::model::{Name, Wall};
 
 /// The saved past of one of an agent's rows.

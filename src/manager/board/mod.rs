@@ -52,18 +52,18 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::manager::clock_step::{ClockStep, Times};
+use crate::fleet::{Catalogue, Fleet, Selection};
+use crate::link::protocol::TargetNow;
+use crate::manager::evaluate::clock_step::{ClockStep, Times};
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::site::{SiteTimeline, Verdict};
 use crate::manager::gate::urgency::minor_subjects;
 use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, Subject};
-use crate::model::config::{Catalogue, Fleet, Selection};
 use crate::model::maintenance::{Pattern, Span};
 use crate::model::record::{Body, Record};
 use crate::model::wording::Closure;
 use crate::model::{Epoch, Id, Name, Wall};
-use crate::net::link::protocol::TargetNow;
 
 pub use crate::manager::evaluate::health::State;
 pub use crate::model::alert::{Condition, TimedCondition};

@@ -8,7 +8,7 @@ use super::Board;
 use super::agents::LiveAgent;
 use super::rows::LiveRow;
 use crate::base::units::{AddressScope, Cidr};
-use crate::model::config::{FleetTarget, Location, Outcome, Sighting};
+use crate::fleet::{FleetTarget, Location, Outcome, Sighting};
 use crate::model::{FailureKind, Name};
 
 impl Board {

@@ -4,8 +4,8 @@ use std::sync::MutexGuard;
 
 use super::{Board, RowMemory, RowState};
 use crate::base::error::Result;
+use crate::fleet::Fleet;
 use crate::manager::evaluate::site::Verdict;
-use crate::model::config::Fleet;
 use crate::model::record::Record;
 use crate::model::{Epoch, Name, Wall};
 

@@ -8,8 +8,8 @@
 use super::Board;
 use super::agents::LinkState;
 use crate::base::units::Host;
+use crate::fleet::Selection;
 use crate::manager::evaluate::layout::AgentNo;
-use crate::model::config::Selection;
 use crate::model::wording::Problem;
 use crate::model::{Name, Target};
 

@@ -1,7 +1,7 @@
 //! The titles by which people know targets and sites.
 
+use crate::fleet::{BUILT_IN, Fleet, Selection};
 use crate::model::alert::Subject;
-use crate::model::config::{BUILT_IN, Fleet, Selection};
 use crate::model::maintenance::TargetAndGroup;
 use crate::model::wording::MANAGERS_SITE;
 use crate::model::{ByName, Name};

@@ -7,10 +7,10 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use crate::base::sort::CompactSort;
+use crate::fleet::Fleet;
 use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::evaluate::layout::FleetLayout;
 use crate::manager::silences::Muted;
-use crate::model::config::Fleet;
 use crate::model::{Name, Wall};
 
 /// How long a target may be without an agent before this is reported. The delay allows the fleet

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use crate::base::time_zone::Zone;
+use crate::fleet::Fleet;
 use crate::model::Name;
-use crate::model::config::Fleet;
 
 #[derive(Debug, Default)]
 pub(crate) struct Zones {

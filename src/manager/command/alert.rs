@@ -7,17 +7,17 @@
 use std::sync::Arc;
 
 use crate::base::error::{Context, Error, Result};
-use crate::base::hint;
-use crate::base::json;
 use crate::base::units::format_latency;
+use crate::base::{hint, json};
+use crate::config::unknown_name_message;
+use crate::fleet::Fleet;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA, data_dir, fleet_path};
 use crate::manager::command::{control_client, owner};
+use crate::manager::fleet_file::{self, webhook_format};
 use crate::manager::runtime::Core;
-use crate::manager::{fleet_file, webhook_format};
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Notification, PayloadFormat, Subject,
 };
-use crate::model::config::{Fleet, unknown_name_message};
 use crate::model::{Mono, Name, micros};
 use crate::net::delivery::{Attempt, Receipt, deliver};
 use crate::net::http::DeliveryError;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::base::text::table::fitted_table;
 use crate::base::units::format_age;
+use crate::fleet::{Fleet, Selection};
 use crate::manager::alerts::receiver::{Notified, Obstacle, Receiver};
 use crate::manager::board::{AlertSource, Board, BoardView};
 use crate::manager::gate::Rule;
@@ -12,7 +13,6 @@ use crate::manager::runtime::Core;
 use crate::manager::silences::MutePeriod;
 use crate::model::Wall;
 use crate::model::alert::{Condition, Subject};
-use crate::model::config::{Fleet, Selection};
 use crate::model::maintenance::{any_matches, selects_group};
 
 /// Formats the table for the `subjects` of one target or site. A receiver has a row for each of them

@@ -20,14 +20,14 @@ use crate::base::json::{Object, document};
 use crate::base::sort::CompactSort;
 use crate::base::text::table::table;
 use crate::base::units::format_count;
+use crate::config::PATTERNS_MAX;
+use crate::link::protocol::EpochRange;
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::history::archiver::{DamagedDay, damaged_days};
 use crate::manager::store::agent_state::{self, AgentState};
 use crate::manager::store::replay;
 use crate::manager::store::run_log::{self, KnownRun, Mark, Runs};
-use crate::model::config::PATTERNS_MAX;
 use crate::model::{Epoch, Id, Name};
-use crate::net::link::protocol::EpochRange;
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::journal::{
     DamagedLines, Item, SegmentName, Totals, Walked, gap_of, read_header, walk,

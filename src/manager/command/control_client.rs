@@ -11,14 +11,13 @@ use std::time::Duration;
 use crate::base::error::{Error, ErrorKind, Result};
 use crate::base::json::Field;
 use crate::base::{hint, text};
+use crate::fleet::{KeyRule, WrittenSecrets, parse_fleet};
 use crate::manager::fleet_file::{READ, absolute_path};
-use crate::model::config::{KeyRule, WrittenSecrets, parse_fleet};
 use crate::model::maintenance::AGENT;
 use crate::net::control_socket;
-use crate::sys::clock;
 use crate::sys::files::{self, Account, Owner};
-use crate::sys::service;
 use crate::sys::threads::{self, STACK_BYTES};
+use crate::sys::{clock, service};
 
 /// The default fleet file, relative to the current directory.
 pub const FLEET_FILE: &str = "fleet.json";

@@ -19,8 +19,8 @@ use crate::manager::command::remove::{self, forget};
 use crate::manager::command::{
     add, alert, glance, invite, reload, report, shared_page, silence, status,
 };
-use crate::manager::display::view;
 use crate::manager::runtime::Core;
+use crate::manager::view::terminal;
 
 use crate::net::control_socket;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
@@ -103,7 +103,7 @@ fn render_frame(core: &Core, parameters: &[&str]) -> Result<String> {
         }
         layout => (layout, None),
     };
-    view::render_frame(&core.board(), core.now(), zone, parameters)
+    terminal::render_frame(&core.board(), core.now(), zone, parameters)
         .ok_or_else(|| Error::new("expected PAGE COLUMNS ROWS COLOUR"))
 }
 

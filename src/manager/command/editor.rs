@@ -8,14 +8,13 @@ use crate::base::error::{Error, ErrorKind, Result};
 use crate::base::json::{self, Object};
 use crate::base::time_zone::Zone;
 use crate::base::{hint, text};
+use crate::fleet::{Fleet, FleetTarget, KeyRule, Placements, parse_fleet};
 use crate::manager::command::args::{self, fleet_path};
 use crate::manager::command::control_client::{self, FLEET_FILE, LOAD, SERVICE_FLEET_FILE};
 use crate::manager::command::live::AskManager;
-use crate::manager::fleet_file::{self, READ, is_same_file};
-use crate::manager::pins;
+use crate::manager::fleet_file::{self, READ, is_same_file, pins};
 use crate::manager::runtime::Core;
 use crate::model::Name;
-use crate::model::config::{Fleet, FleetTarget, KeyRule, Placements, parse_fleet};
 use crate::sys::cli::{Args, EarlyExit};
 use crate::sys::files;
 

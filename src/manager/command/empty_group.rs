@@ -7,10 +7,10 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use crate::base::hint;
+use crate::fleet::Fleet;
 use crate::manager::command::site_status::status_command;
 use crate::manager::fleet_file;
 use crate::model::Name;
-use crate::model::config::Fleet;
 use crate::model::maintenance::GROUP;
 
 /// Returns a line for each of `words` that names a group without targets.
@@ -53,7 +53,7 @@ pub(super) fn warn_before_edit(words: &[String], path: &Path) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::fleet::{KeyRule, parse_fleet};
 
     #[test]
     fn only_a_group_without_targets_gets_a_command_that_works() {

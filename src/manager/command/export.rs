@@ -7,6 +7,8 @@ use std::io::{self, BufWriter, Write};
 use std::path::Path;
 
 use crate::base::error::Result;
+use crate::config::PATTERNS_MAX;
+use crate::fleet::{Fleet, Match, Matcher, Selection};
 use crate::manager::command::args::{
     DATA, SINCE, UNTIL, existing_data_dir, period, selected_fleet_part,
 };
@@ -16,7 +18,6 @@ use crate::manager::history::window::has_deleted_records;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::matching::HistoryMatcher;
 use crate::manager::store::replay;
-use crate::model::config::{Fleet, Match, Matcher, PATTERNS_MAX, Selection};
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
 use crate::model::{Name, NameInterner, Wall};

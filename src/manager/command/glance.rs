@@ -6,12 +6,12 @@ use std::time::Duration;
 use crate::base::json::{self, Field, object_fields};
 use crate::base::text::{escape, limit_lines};
 use crate::base::units::format_latency;
+use crate::fleet::{BUILT_IN, Fleet};
 use crate::manager::board::{AgentStatus, Perspective, Snapshot, State, TargetStatus};
 use crate::manager::command::editor::escaped_lines;
 use crate::manager::command::live::AskManager;
 use crate::manager::runtime::Core;
 use crate::model::Name;
-use crate::model::config::{BUILT_IN, Fleet};
 use crate::model::wording::NOT_MEASURED;
 use crate::sys::clock;
 

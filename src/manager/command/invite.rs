@@ -11,6 +11,7 @@ use std::sync::Arc;
 use crate::base::error::{Error, Result};
 use crate::base::units::{AddressScope, Host, HostPort};
 use crate::base::{hint, json};
+use crate::fleet::{BUILT_IN, Contact, Fleet, FleetAgent, KeyRule};
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, fleet_path};
 use crate::manager::command::control_client;
 use crate::manager::command::editor::{FleetEditor, JSON};
@@ -18,7 +19,6 @@ use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::manager::store::invitations;
 use crate::model::Name;
-use crate::model::config::{BUILT_IN, Contact, Fleet, FleetAgent, KeyRule};
 use crate::model::invitation::Invitation;
 use crate::model::maintenance::AGENT;
 use crate::net::listen;
@@ -419,9 +419,9 @@ fn public_address(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::link::protocol::{Open, VERSION};
     use crate::manager::shared::ManagerOptions;
     use crate::model::key::Key;
-    use crate::net::link::protocol::{Open, VERSION};
     use crate::sys::clock::simulated as time;
 
     #[test]

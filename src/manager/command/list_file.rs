@@ -8,10 +8,9 @@ use std::path::{Path, PathBuf};
 use crate::base::error::Error;
 use crate::base::json::{self, Kind, Value};
 use crate::base::text::{closest_match, encoding};
+use crate::config::{TARGETS_GUESSES, TARGETS_KEYS};
+use crate::fleet::{Fleet, KeyRule, is_json, parse_fleet, parse_list};
 use crate::manager::fleet_file;
-use crate::model::config::{
-    Fleet, KeyRule, TARGETS_GUESSES, TARGETS_KEYS, is_json, parse_fleet, parse_list,
-};
 
 /// The fleet file that has the targets of a list with the default name, `fleet.json`.
 pub(super) const FLEET_FROM_LIST: &str = "fleet-from-list.json";

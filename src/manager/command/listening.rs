@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use crate::base::error::Result;
 use crate::base::text::encoding;
+use crate::fleet::KeyRule;
 use crate::manager::runtime::{Core, accept_agents};
 use crate::manager::shared::ManagerOptions;
-use crate::model::config::KeyRule;
 use crate::net::listen;
 use crate::sys::files::StateFile;
 

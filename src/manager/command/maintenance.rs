@@ -3,12 +3,12 @@
 use crate::base::error::Result;
 use crate::base::json;
 use crate::base::units::pluralize;
+use crate::fleet::Fleet;
+use crate::fleet::edit::{Section, Selector, Setting};
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
 use crate::manager::command::editor::{FleetEditor, JSON, escaped_lines};
 use crate::manager::command::set::write_entry;
 use crate::manager::fleet_file;
-use crate::model::config::Fleet;
-use crate::model::config::edit::{Section, Selector, Setting};
 use crate::model::maintenance::Pattern;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;

@@ -9,6 +9,7 @@ use std::time::Duration;
 use crate::base::error::{Error, Result};
 use crate::base::json::{self, Field, object_fields};
 use crate::base::text;
+use crate::fleet::{Fleet, KeyRule};
 use crate::manager::alerts::rehearse::run;
 use crate::manager::command::args::{
     CONFIG_IN_USE, DATA, JSON, SINCE, UNTIL, data_dir, fleet_path, period,
@@ -16,7 +17,6 @@ use crate::manager::command::args::{
 use crate::manager::command::zone::{ZONE, requested_zone};
 use crate::manager::fleet_file::{self, absolute_path};
 use crate::model::Wall;
-use crate::model::config::{Fleet, KeyRule};
 use crate::model::maintenance::Span;
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::clock;

@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use crate::base::error;
 use crate::base::json::{self, Field};
+use crate::config::PATTERNS_MAX;
+use crate::fleet::Fleet;
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, SINCE, UNTIL};
 use crate::manager::command::control_client::send_request;
 use crate::manager::command::zone::{ZONE, requested_zone};
@@ -13,7 +15,6 @@ use crate::manager::history::report::{Format, Report, ReportRequest, Subject};
 use crate::manager::silences::titles::resolve_titles;
 use crate::manager::store::invitations;
 use crate::model::Name;
-use crate::model::config::{Fleet, PATTERNS_MAX};
 use crate::model::line::LineQuality;
 use crate::model::maintenance::{Pattern, Span};
 use crate::sys::cli::{Args, EarlyExit, Program};
@@ -170,9 +171,9 @@ fn requested_period(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fleet::{KeyRule, parse_fleet};
     use crate::manager::history::report::run;
     use crate::model::Wall;
-    use crate::model::config::{KeyRule, parse_fleet};
 
     #[test]
     fn a_report_includes_the_unfinished_minute_of_its_own_sites_only() {

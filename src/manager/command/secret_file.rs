@@ -5,13 +5,13 @@ use std::path::PathBuf;
 
 use crate::base::error::Result;
 use crate::base::units::HttpUrl;
+use crate::fleet::Fleet;
+use crate::fleet::edit::{Selector, Setting};
 use crate::manager::command::control_client::SERVICE_FLEET_FILE;
 use crate::manager::command::editor::{Caller, FleetEditor};
 use crate::manager::fleet_file;
 use crate::model::Name;
 use crate::model::alert::UrlTemplate;
-use crate::model::config::Fleet;
-use crate::model::config::edit::{Selector, Setting};
 use crate::sys::files::{self, FileOperation, Owner, STORE_SECRET};
 
 /// Maximum number of candidates to try when looking for an unused name for a file.

@@ -11,6 +11,7 @@ use crate::agent::options::parse_flush_delay;
 use crate::base::error::Result;
 use crate::base::text::format_list;
 use crate::base::units::parse_size_at_least;
+use crate::fleet::{FleetAgent, KeyRule};
 use crate::manager::board::{AgentStatus, MAX_LISTED_NAMES, State};
 use crate::manager::command::args::{self, MONITORING, key_rule, startup_fleet_path};
 use crate::manager::command::menu::first_file::{self, FirstFile, Start};
@@ -22,18 +23,16 @@ use crate::manager::runtime::{Core, accept_agents};
 use crate::manager::shared::{
     FLUSH_DEFAULT, HISTORY_LIMIT_MIN, ManagerOptions, REMOTE_FLUSH_DEFAULT,
 };
-use crate::manager::web;
+use crate::manager::view::web;
 use crate::model::Name;
-use crate::model::config::{FleetAgent, KeyRule};
 use crate::net::http::access::Access;
 use crate::net::listen;
 use crate::net::resolve::container_restart;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::files::zoneinfo::machine_zone;
 use crate::sys::files::{self, Owner};
-use crate::sys::host;
 use crate::sys::terminal::lines;
-use crate::sys::{clock, container, log};
+use crate::sys::{clock, container, host, log};
 
 /// Maximum value of `--flush`. Agents have to keep their results until the manager flushes them.
 const FLUSH_MAX: Duration = Duration::from_secs(3600);

@@ -8,13 +8,14 @@ use crate::base::hint;
 use crate::base::json::{self, Object};
 use crate::base::text::{format_list, limit_lines};
 use crate::base::units::pluralize;
+use crate::config::PATTERNS_MAX;
+use crate::fleet::edit::{Change, Section, Selector, Setting, SettingRow};
+use crate::fleet::{Fleet, FleetAgent};
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
 use crate::manager::command::editor::{Edited, FleetEditor, JSON, escaped_lines};
 use crate::manager::command::secret_file;
 use crate::manager::fleet_file;
-use crate::manager::webhook_format::{self, Advice};
-use crate::model::config::edit::{Change, Section, Selector, Setting, SettingRow};
-use crate::model::config::{Fleet, FleetAgent, PATTERNS_MAX};
+use crate::manager::fleet_file::webhook_format::{self, Advice};
 use crate::model::{CheckKind, Name, TargetAddress};
 use crate::sys::cli::{Args, EarlyExit, Program};
 

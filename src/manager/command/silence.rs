@@ -8,6 +8,8 @@ use crate::base::json;
 use crate::base::text::{escape, table};
 use crate::base::time_zone::Zone;
 use crate::base::units::parse_utc;
+use crate::config::PATTERNS_MAX;
+use crate::fleet::{Fleet, FleetTarget};
 use crate::manager::command::args::{DATA, JSON};
 use crate::manager::command::site_status::site_name;
 use crate::manager::command::zone::{ZONE, command_zone};
@@ -17,7 +19,6 @@ use crate::manager::silences::{
     Cause, DURATION_MAX, MutePeriod, SilenceRequest, list_patterns, parse_duration, parse_note,
     resolve_silenced, select_part, site_pattern,
 };
-use crate::model::config::{Fleet, FleetTarget, PATTERNS_MAX};
 use crate::model::maintenance::{Pattern, any_matches, selects_group};
 use crate::model::{Name, Wall};
 use crate::sys::cli::{Args, Program};
@@ -277,7 +278,7 @@ fn format_table(entries: &[MutePeriod], zone: &Zone) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::fleet::{KeyRule, parse_fleet};
 
     #[test]
     fn a_silence_of_all_targets_says_which_sites_it_leaves_out() {

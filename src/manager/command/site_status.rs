@@ -9,19 +9,19 @@ use crate::base::text::table::fitted_table;
 use crate::base::text::{escape, format_list, wrap};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, format_length};
+use crate::fleet::Fleet;
 use crate::manager::board::{AgentStatus, Board, Devices, RowStatus, Snapshot, State};
 use crate::manager::command::alert_status::alert_table;
-use crate::manager::display::line::{
-    GOOD_AGAIN, describe_quality, describe_recovery, is_lan_down, line_facts, line_hints,
-};
-use crate::manager::display::view::targets_table;
 use crate::manager::evaluate::site::LineState;
 use crate::manager::history::report::site_history;
 use crate::manager::history::site_incidents::{address_table, incident_table};
 use crate::manager::runtime::Core;
+use crate::manager::view::line::{
+    GOOD_AGAIN, describe_quality, describe_recovery, is_lan_down, line_facts, line_hints,
+};
+use crate::manager::view::terminal::targets_table;
 use crate::model::Name;
 use crate::model::alert::Subject;
-use crate::model::config::Fleet;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::{AGENT, GROUP, Pattern, Span, selects_group};
 use crate::model::wording::{NOT_MEASURED, POOR, Status};

@@ -12,26 +12,27 @@ use crate::base::text::table::fitted_table;
 use crate::base::text::{display_width, escape, format_list, wrap_sentences};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, pluralize};
+use crate::config::settings;
+use crate::fleet::edit::Section;
+use crate::fleet::{Fleet, FleetAgent, FleetTarget};
 use crate::manager::board::{AgentStatus, Perspective, Snapshot, State, TargetStatus};
 use crate::manager::command::alert_status::alert_table;
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::command::site_status::{other_devices_note, site_status, unknown_agent};
 use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::command::{control_client, empty_group, tokens};
-use crate::manager::display::json;
-use crate::manager::display::locations::{strip_connect_prefix, strip_excuse};
-use crate::manager::display::view::{
-    BriefStatus, count_targets, single_agent_tables, tables, targets_table,
-};
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::manager::history::past_outages;
 use crate::manager::runtime::Core;
 use crate::manager::silences::titles::resolve_current_titles;
+use crate::manager::view::json;
+use crate::manager::view::locations::{strip_connect_prefix, strip_excuse};
+use crate::manager::view::terminal::{
+    BriefStatus, count_targets, single_agent_tables, tables, targets_table,
+};
 use crate::manager::{fleet_file, silences};
 use crate::model::Name;
 use crate::model::alert::Subject;
-use crate::model::config::edit::Section;
-use crate::model::config::{Fleet, FleetAgent, FleetTarget, settings};
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::{AGENT, Span};
 use crate::model::wording::{Problem, RunResult};
@@ -451,7 +452,7 @@ fn describe_check(fleet: &Fleet, target: &TargetStatus<'_>, zone: &Zone) -> Stri
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::fleet::{KeyRule, parse_fleet};
 
     #[test]
     fn a_target_comes_before_a_site_of_the_same_name() {

@@ -3,8 +3,8 @@
 
 use std::path::Path;
 
+use crate::fleet::Fleet;
 use crate::model::alert::DeliveryMethod;
-use crate::model::config::Fleet;
 use crate::sys::files::{read_password, read_token, read_url};
 
 /// Returns a warning for each file with a secret that this user can't read, or that is invalid.
@@ -53,7 +53,7 @@ pub(super) fn duplicate_warnings(fleet: &Fleet, manager_file: Option<&Path>) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::fleet::{KeyRule, parse_fleet};
     use crate::sys::files::write_password;
 
     #[test]

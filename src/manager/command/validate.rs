@@ -7,21 +7,20 @@ use crate::base::error::Error;
 use crate::base::text::encoding;
 use crate::base::units::pluralize;
 use crate::base::{hint, json};
+use crate::config::{Problem, find_written};
+use crate::fleet::{Fleet, is_json, require_interface, scheme_problem};
 use crate::manager::command::args::{
     CONFIG, DATA, INSECURE, data_dir, key_rule, startup_fleet_path,
 };
 use crate::manager::command::control_client::{TOKEN_FILE, send_request};
 use crate::manager::command::list_file::List;
 use crate::manager::command::tokens;
+use crate::manager::fleet_file::webhook_format::missing_body_warning;
 use crate::manager::fleet_file::{
     KeyFiles, absolute_path, effective_key_rule, exposure_warning, find_problems, list_problems,
     read_bytes,
 };
-use crate::manager::webhook_format::missing_body_warning;
 use crate::model::alert::DeliveryMethod;
-use crate::model::config::{
-    Fleet, Problem, find_written, is_json, require_interface, scheme_problem,
-};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::environment;
 

@@ -11,6 +11,8 @@ use std::time::Duration;
 
 use crate::base::error::Result;
 use crate::base::{hint, text};
+use crate::config::TARGETS_MAX;
+use crate::fleet::{Fleet, KeyRule};
 use crate::manager::command::args::{self, DATA};
 use crate::manager::command::control_client::FLEET_FILE;
 use crate::manager::command::zone::{ZONE, requested_zone};
@@ -18,13 +20,11 @@ use crate::manager::command::{add, control_client, control_server, live, owner};
 use crate::manager::runtime::Core;
 use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
 use crate::manager::store::tail::{Tail, positions};
-use crate::model::config::{Fleet, KeyRule, TARGETS_MAX};
 use crate::model::{Epoch, Name, Wall};
 use crate::sys::cli::{Args, EarlyExit, Program};
-use crate::sys::clock;
 use crate::sys::files::{self, Owner, TempDir};
-use crate::sys::host;
 use crate::sys::terminal::lines;
+use crate::sys::{clock, host};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Probe interval for targets on the command line. It is short because the user is watching.

@@ -3,9 +3,9 @@
 use std::ffi::OsString;
 
 use crate::base::time_zone::Zone;
+use crate::fleet::Fleet;
 use crate::manager::silences::resolve_patterns;
 use crate::manager::silences::titles::resolve_current_titles;
-use crate::model::config::Fleet;
 use crate::sys::cli::Args;
 use crate::sys::files::zoneinfo::{ZoneLoader, machine_zone};
 

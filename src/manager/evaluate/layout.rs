@@ -10,7 +10,7 @@ use std::ops::{Index, IndexMut, Range};
 
 use super::record_router::host_id;
 use crate::base::sort::CompactSort;
-use crate::model::config::{Catalogue, CatalogueTarget, Fleet};
+use crate::fleet::{Catalogue, CatalogueTarget, Fleet};
 use crate::model::maintenance::Span;
 use crate::model::{ByName, Name, Rules, Versioned, Wall};
 

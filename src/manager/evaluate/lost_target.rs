@@ -11,7 +11,7 @@ use super::downtime::{OUTAGE_MIN, leading_up_to};
 use super::health::State;
 use super::site::{SiteCause, SiteTimeline};
 use super::timeline::{StateChange, Timeline, periods, periods_in};
-use crate::model::config::BUILT_IN;
+use crate::fleet::BUILT_IN;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{DownWhen, Name, Wall};

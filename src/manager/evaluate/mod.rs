@@ -14,6 +14,9 @@
 //! [`layout`] computes. `site` gives every verdict on an agent's line, LAN and host. Nothing
 //! here does I/O or reads the clock.
 
+#[macro_use]
+pub(crate) mod clock_step;
+
 pub(crate) mod behind_line;
 pub(crate) mod blindness;
 pub mod certificate;

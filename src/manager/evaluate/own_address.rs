@@ -9,7 +9,7 @@
 use super::health::State;
 use super::row::RowRecord;
 use super::timeline::{Timeline, keep_latest};
-use crate::model::config::BUILT_IN;
+use crate::fleet::BUILT_IN;
 use crate::model::maintenance::Span;
 use crate::model::note::Note;
 use crate::model::stats::Spans;

@@ -17,7 +17,7 @@ use super::packet_loss::LineDelay;
 use super::row::RowRecord;
 use super::site::unclassified::{Network, Silence};
 use crate::base::units::AddressScope;
-use crate::model::config::{Catalogue, CatalogueTarget};
+use crate::fleet::{Catalogue, CatalogueTarget};
 use crate::model::record::{Body, ReconstructedResults, Record};
 use crate::model::stats::Spans;
 use crate::model::{Measurement, Mono, Name, Sample, Wall, Want};

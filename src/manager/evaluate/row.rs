@@ -18,7 +18,7 @@ use std::time::Duration;
 use super::health::{Health, State, Streak};
 use super::packet_loss::Loss;
 use super::timeline::{StateChange, Timeline, keep_latest, merge_old_slow_periods};
-use crate::manager::clock_step::{ClockStep, Times};
+use crate::manager::evaluate::clock_step::{ClockStep, Times};
 use crate::model::maintenance::Span;
 use crate::model::{Measurement, Rules, Versioned, Wall};
 

@@ -7,7 +7,7 @@
 use super::packet_loss::LineDelay;
 use super::record_router::RecordRouter;
 use super::row::RowRecord;
-use crate::model::config::{CatalogueTarget, Matcher};
+use crate::fleet::{CatalogueTarget, Matcher};
 use crate::model::heartbeat::JobRun;
 use crate::model::line::{Hop, LineEvidence, Trace};
 use crate::model::note::Note;

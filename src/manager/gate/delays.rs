@@ -4,11 +4,11 @@
 
 use std::time::Duration;
 
+use crate::link::protocol::KEEPALIVE_INTERVAL_S;
 use crate::manager::evaluate::downtime;
 use crate::manager::evaluate::lost_target::SITE_LOSS_MIN;
 use crate::manager::evaluate::site::{EPISODE_PAUSE, SIGNIFICANT};
 use crate::model::{INTERVAL_DEFAULT, ProbeSettings};
-use crate::net::link::protocol::KEEPALIVE_INTERVAL_S;
 
 const fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)

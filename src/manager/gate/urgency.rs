@@ -2,9 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 
+use crate::fleet::{Fleet, FleetTarget};
 use crate::model::Name;
 use crate::model::alert::{Condition, Subject, Urgency};
-use crate::model::config::{Fleet, FleetTarget};
 
 /// What a problem's urgency depends on, besides its condition.
 #[derive(Debug, Clone, Copy, Default)]
@@ -83,7 +83,7 @@ fn sole_prober<'f>(target: &'f FleetTarget, fleet: &'f Fleet) -> Option<&'f Name
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::fleet::{KeyRule, parse_fleet};
 
     #[test]
     fn the_managers_site_is_urgent_if_it_hides_anything_urgent() {

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use crate::base::sort::CompactSort;
-use crate::manager::display::line::lan_explains_delay;
 use crate::manager::evaluate::site::QualitySummary;
 use crate::model::Wall;
 use crate::model::line::LineQuality;
@@ -107,7 +106,7 @@ impl LineSamples {
     pub fn peak(&self) -> Option<(u64, Wall)> {
         let latencies = self.0.iter().filter_map(|(span, quality)| {
             let us = quality.latency()?.p50_us;
-            (!lan_explains_delay(quality)).then_some((us, span.from))
+            (!quality.lan_explains_delay()).then_some((us, span.from))
         });
         latencies.max()
     }

@@ -3,11 +3,11 @@
 use super::sites::LostTargets;
 use super::window::HistoryWindow;
 use crate::base::sort::CompactSort;
+use crate::fleet::{CatalogueTarget, Selection};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::lost_target;
 use crate::manager::evaluate::timeline::periods_in;
 use crate::model::Name;
-use crate::model::config::{CatalogueTarget, Selection};
 use crate::model::maintenance::Span;
 use crate::model::stats::{ResultAccumulator, Spans};
 

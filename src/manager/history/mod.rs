@@ -17,7 +17,7 @@ pub mod report;
 pub(crate) mod runs;
 pub mod scope;
 pub(crate) mod site_incidents;
-mod site_totals;
+pub(crate) mod site_totals;
 pub(crate) mod sites;
 mod statistics;
 pub mod trends;

@@ -7,8 +7,8 @@ use super::scope::{Scope, agents_of_selection};
 use super::statistics::ProbeCounts;
 use super::window::{HistoryWindow, closest_cause, oldest};
 use crate::base::error::Result;
+use crate::fleet::{Fleet, Selection};
 use crate::manager::runtime::Core;
-use crate::model::config::{Fleet, Selection};
 use crate::model::maintenance::{Pattern, Span};
 use crate::model::{Failure, Name, Wall};
 
@@ -64,8 +64,8 @@ pub(crate) fn causes(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fleet::{KeyRule, parse_fleet};
     use crate::manager::store::replay::tests::made::{self, NOW, ago};
-    use crate::model::config::{KeyRule, parse_fleet};
     use crate::model::{Epoch, FailureKind, Id};
 
     /// The fleet has no configuration history, so a report would read all later records.

@@ -6,15 +6,13 @@ use std::sync::Arc;
 
 use super::line_stats::ChartSize;
 use crate::base::error::{Error, Result};
+use crate::fleet::{Catalogue, CatalogueTarget, Fleet, MaintenancePeriod, Occurrences, Selection};
 use crate::manager::evaluate::record_router::host_id;
 use crate::manager::evaluate::row_driver::RowRef;
 use crate::manager::silences::EXCLUDED_MAX;
 use crate::manager::store::matching::agent_names;
 use crate::manager::store::replay;
 use crate::manager::store::tail::Positions;
-use crate::model::config::{
-    Catalogue, CatalogueTarget, Fleet, MaintenancePeriod, Occurrences, Selection,
-};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{ByName, Id, Name, Wall};

@@ -70,7 +70,7 @@ pub(crate) struct SiteIncident<'s> {
     pub trace: &'s [Hop],
     lost: Option<&'s LostTargets>,
     /// The last sign of the incident, if it is mild loss.
-    pub(super) mild_loss_seen_at: Option<Wall>,
+    pub(crate) mild_loss_seen_at: Option<Wall>,
 }
 
 impl SiteIncident<'_> {

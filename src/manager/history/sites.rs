@@ -5,7 +5,6 @@ use std::cmp::Reverse;
 use super::uptime::{DownSpan, Uptime};
 use crate::base::json::{Members, Object};
 use crate::base::sort::CompactSort;
-use crate::manager::display::line_chart::Bands;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::site::{
     DatedTrace, DegradedPeriod, QualitySummary, SIGNIFICANT, SiteOutage, SiteTimeline, trace_during,
@@ -15,6 +14,31 @@ use crate::model::line::{Hop, LineAddresses};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Name, Wall, millis};
+
+/// The periods that the chart of a line marks.
+pub struct Bands {
+    pub outages: Vec<Span>,
+    pub degraded: Vec<Span>,
+    pub backup: Vec<Span>,
+    /// The faults inside the building, in a chart whose other bands are only the line's.
+    pub lan_faults: Vec<Span>,
+}
+
+impl Bands {
+    /// Adds the parts of the `earlier` bands up to the time `until`, at which these begin.
+    pub fn prepend(&mut self, earlier: Bands, until: Wall) {
+        for (spans, earlier) in [
+            (&mut self.outages, earlier.outages),
+            (&mut self.degraded, earlier.degraded),
+            (&mut self.backup, earlier.backup),
+        ] {
+            spans.extend(
+                earlier.iter().filter_map(|span| span.overlap(Span { until, ..Span::ALL })),
+            );
+            *spans = Spans::new(std::mem::take(spans)).into();
+        }
+    }
+}
 
 /// The availability of one site (an agent's location) within a period.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

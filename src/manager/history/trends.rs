@@ -19,10 +19,10 @@ use super::window::HistoryWindow;
 use super::year::YearCache;
 use crate::base::error::Result;
 use crate::base::json::object_fields;
+use crate::fleet::{Fleet, Matcher, Selection};
 use crate::manager::runtime::Core;
 use crate::manager::store::clock_correction::ClocksCache;
 use crate::manager::store::tail::{Positions, RunId, Tail, positions};
-use crate::model::config::{Fleet, Matcher, Selection};
 use crate::model::maintenance::Span;
 use crate::model::metrics::Tally;
 use crate::model::record::{Body, Record};
@@ -363,10 +363,10 @@ impl Counters {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fleet::{KeyRule, parse_fleet};
     use crate::manager::shared::ManagerOptions;
     use crate::manager::store::history::History;
     use crate::manager::store::replay::tests::made::{NOW, ONE_SEGMENT, called, epoch, result};
-    use crate::model::config::{KeyRule, parse_fleet};
     use crate::model::record::{self, SeqSpan as Numbers};
     use crate::model::stats::charts::Probes;
     use crate::model::{Epoch, Id};

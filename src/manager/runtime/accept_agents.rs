@@ -6,16 +6,16 @@ use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
+use crate::fleet::{Contact, KeyRule};
+use crate::link::channel::{self, AcceptError};
+use crate::link::protocol::Open;
+use crate::link::protocol::handshake::Refusal;
 use crate::manager::collect::link::Link;
 use crate::manager::runtime::Core;
 use crate::manager::store::invitations;
 use crate::model::Name;
-use crate::model::config::{Contact, KeyRule};
 use crate::model::key::Key;
 use crate::net::connection_limiter::{self, ConnectionLimiter};
-use crate::net::link::channel::{self, AcceptError};
-use crate::net::link::protocol::Open;
-use crate::net::link::protocol::handshake::Refusal;
 use crate::net::listen;
 use crate::sys::clock;
 
@@ -146,8 +146,8 @@ fn find_link(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::link::protocol::VERSION;
     use crate::manager::shared::ManagerOptions;
-    use crate::net::link::protocol::VERSION;
     use crate::sys::clock::simulated as time;
     use crate::sys::files;
 

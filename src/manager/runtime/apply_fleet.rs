@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use super::{Core, lock};
 use crate::base::error::{Error, Result};
+use crate::fleet::{Contact, Fleet, FleetAgent};
 use crate::manager::board::{Board, Replay, StoredAgent};
 use crate::manager::collect::link::Link;
 use crate::manager::fleet_file;
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::{invitations, replay};
-use crate::model::config::{Contact, Fleet, FleetAgent};
 use crate::model::maintenance::Span;
 use crate::model::{Id, Name, Wall};
 use crate::sys::files::{self, KeyFile};

@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use super::{Core, lock};
 use crate::base::error::Result;
+use crate::fleet::Fleet;
 use crate::manager::fleet_file;
 use crate::manager::store::agent_state::{self, AgentState};
 use crate::manager::store::archive::ArchiveDir;
 use crate::manager::store::matching::agent_names;
 use crate::manager::store::{invitations, replay, run_log};
 use crate::model::Name;
-use crate::model::config::Fleet;
 use crate::model::maintenance::Pattern;
 use crate::sys::files;
 

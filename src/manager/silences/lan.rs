@@ -5,7 +5,7 @@
 
 use super::{Silence, Silences};
 use crate::base::text::format_list;
-use crate::model::config::{Fleet, FleetTarget};
+use crate::fleet::{Fleet, FleetTarget};
 use crate::model::maintenance::{Pattern, selects_group};
 use crate::model::{Name, Wall};
 

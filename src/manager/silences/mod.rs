@@ -23,8 +23,8 @@ use crate::base::sort::CompactSort;
 use crate::base::text;
 use crate::base::time_zone::Zone;
 use crate::base::units::parse_human_duration;
+use crate::fleet::{Catalogue, FORGOTTEN, Fleet, Selection};
 use crate::model::alert::Subject;
-use crate::model::config::{Catalogue, FORGOTTEN, Fleet, Selection};
 use crate::model::maintenance::{
     AGENT, GROUP, Maintenance, Pattern, Span, TargetAndGroup, any_matches, selects_group,
 };
@@ -720,7 +720,7 @@ mod tests {
         }
     }
     use crate::base::units::parse_utc;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::fleet::{KeyRule, parse_fleet};
 
     /// 2026-11-29 is a Sunday.
     const FLEET: &str = r#"{

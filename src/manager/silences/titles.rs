@@ -3,7 +3,7 @@
 use super::select_part;
 use crate::base::error::{Error, Result};
 use crate::base::text::{escape, format_list};
-use crate::model::config::Fleet;
+use crate::fleet::Fleet;
 use crate::model::maintenance::GROUP;
 
 /// Maximum number of names that the error about a shared title lists.
@@ -53,7 +53,7 @@ pub(crate) fn resolve_current_titles(words: &[String], fleet: &Fleet) -> Result<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::fleet::{KeyRule, parse_fleet};
 
     #[test]
     fn a_title_counts_if_it_is_unique_and_no_name_matches() {

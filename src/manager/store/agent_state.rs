@@ -10,12 +10,12 @@ use crate::base::crc32::crc32;
 use crate::base::error::Result;
 use crate::base::json::{Field, object_fields};
 use crate::base::sort::CompactSort;
+use crate::link::protocol::EpochRange;
 use crate::manager::board::{RowMemory, RowState};
 use crate::manager::evaluate::site::{Absence, RESTART_MAX, SiteContext, Verdict};
 use crate::model::heartbeat::KnownCheckIn;
 use crate::model::maintenance::Span;
 use crate::model::{Epoch, Id, Name, Wall};
-use crate::net::link::protocol::EpochRange;
 use crate::sys::files::{self, StateFile};
 use crate::sys::log;
 

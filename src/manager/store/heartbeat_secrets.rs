@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use crate::base::error::Result;
 use crate::base::json::object_fields;
+use crate::fleet::{Fleet, FleetTarget};
 use crate::manager::fleet_file::{absolute_path, is_same_file, last_path_file};
-use crate::model::config::{Fleet, FleetTarget};
 use crate::model::heartbeat::SecretHash;
 use crate::model::{ByName, Name, Target, Wall};
 use crate::sys::files::StateFile;

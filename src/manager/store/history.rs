@@ -12,11 +12,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
+use crate::link::protocol::EpochRange;
 use crate::manager::store::agent_state;
 use crate::manager::store::run_log::{self, Mark, Runs};
 use crate::model::record::{self, Body, GapReason, Record, SeqSpan};
 use crate::model::{Epoch, Id, NAME_LEN_MAX, Name, Wall};
-use crate::net::link::protocol::EpochRange;
 use crate::sys::files::{self, StateFile};
 use crate::sys::journal::{
     Appender, Depth, EpochIndex, InFlight, Index, Segment, SegmentHeader, SyncJob, SyncTrust,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::history::read_former_names;
 use super::replay;
-use crate::model::config::{AgentNames, Catalogue, Matcher, Probing};
+use crate::fleet::{AgentNames, Catalogue, Matcher, Probing};
 use crate::model::record::{Body, GapReason, Record};
 use crate::model::{Epoch, Name, Wall};
 use crate::sys::journal::{Item, SegmentName, walk};

@@ -636,11 +636,11 @@ pub(in crate::manager) mod tests {
         use std::time::Duration;
 
         use super::super::{histories, replay};
+        use crate::link::protocol::EpochRange;
         use crate::manager::store::agent_state::{self, AgentState};
         use crate::manager::store::clock_correction::Clocks;
         use crate::model::record::{Body, GapReason, Record};
         use crate::model::{Epoch, Failure, FailureKind, Id, Name, Phases, Sample, Wall};
-        use crate::net::link::protocol::EpochRange;
         use crate::sys::journal::{Appender, SegmentHeader, Totals, list_segments};
 
         /// A segment large enough for anything a test writes.

@@ -15,6 +15,7 @@ use super::wrong_answers::describe_wrong_answers;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_duration, format_latency, millis};
+use crate::fleet::Selection;
 use crate::manager::board::{
     Board, LiveRow, MAX_LISTED_NAMES, Names, Role, Rows, SiteLoss, SubjectIndex, latest_failure,
     latest_result, rows_with_other_certificate,
@@ -27,7 +28,6 @@ use crate::manager::evaluate::packet_loss::highest_loss;
 use crate::manager::evaluate::timeline::periods_in;
 use crate::manager::gate::delays;
 use crate::model::alert::{Change, Condition, Subject, Urgency};
-use crate::model::config::Selection;
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
 use crate::model::wording::{

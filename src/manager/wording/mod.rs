@@ -12,6 +12,7 @@ mod wrong_answers;
 pub use change::{describe_observers, describe_slow_criteria};
 
 use crate::base::units::{format_spaced_length, millis};
+use crate::fleet::Selection;
 use crate::manager::board::{
     AlertSource, BoardView, Names, SubjectIndex, Wording, visible_problem,
 };
@@ -19,7 +20,6 @@ use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::model::Wall;
 use crate::model::alert::{AgentView, AlertEvent, Change, Condition, LineAlert, Subject};
-use crate::model::config::Selection;
 use crate::model::symptom::{LineCondition, LossPlace};
 use crate::model::wording::{FailedPart, Problem, STILL_UNSTABLE};
 use change::{

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::style::{duration_suffix, spaced_latency};
 use crate::base::text::{format_list, with_cause};
 use crate::base::units::{AddressScope, Family};
+use crate::fleet::BUILT_IN;
 use crate::manager::board::{
     AWAY_AFTER, Board, LiveAgent, MAX_LISTED_NAMES, NOT_DELIVERING, Names, VisibleTrouble,
     visible_trouble,
@@ -16,7 +17,6 @@ use crate::manager::evaluate::site::{
     group_by_cause, trace_during,
 };
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
-use crate::model::config::BUILT_IN;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 use crate::model::symptom::{BySymptom, LineCondition, Symptom};

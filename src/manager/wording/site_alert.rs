@@ -9,9 +9,9 @@ use super::site_episode::{Remainder, describe_extents, noun};
 use super::style::{has_one_site, spaced_latency};
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
+use crate::fleet::BUILT_IN;
 use crate::manager::evaluate::site::{SiteCause, SiteOutage};
 use crate::model::alert::{Condition, Subject};
-use crate::model::config::BUILT_IN;
 use crate::model::symptom::{Grade, LossPlace};
 use crate::model::wording::{POWER_CUT_OR_REBOOT, leading_site};
 

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use crate::base::units::{format_incident_length, format_latency, format_spaced_length, millis};
+use crate::fleet::BUILT_IN;
 use crate::manager::board::{Board, Names};
 use crate::model::alert::{Change, Condition};
-use crate::model::config::BUILT_IN;
 use crate::model::wording::Status;
 
 impl Names<'_> {

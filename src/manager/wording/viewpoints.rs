@@ -3,9 +3,9 @@
 use super::style::has_one_site;
 use crate::base::text::format_list;
 use crate::base::units::AddressScope;
+use crate::fleet::BUILT_IN;
 use crate::manager::board::{Board, LiveRow, MAX_LISTED_NAMES, Names};
 use crate::manager::evaluate::layout::TargetNo;
-use crate::model::config::BUILT_IN;
 use crate::model::wording::MANAGERS_SITE;
 
 /// Says from where a target is seen as it is in `rows`, in words that follow its condition.

@@ -199,8 +199,9 @@ fn is_dotted(text: &str, is_allowed: fn(char) -> bool) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::settings;
+    use crate::fleet::{KeyRule, parse_fleet};
     use crate::model::alert::DeliveryMethod;
-    use crate::model::config::{KeyRule, parse_fleet, settings};
 
     #[test]
     fn each_scheme_has_its_default_port() {

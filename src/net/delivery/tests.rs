@@ -6,7 +6,7 @@ use std::thread;
 
 use super::*;
 use crate::base::json::{self, Value};
-use crate::model::config::{KeyRule, parse_fleet};
+use crate::fleet::{KeyRule, parse_fleet};
 use crate::net::delivery::examples::{DOWN, HOSTILE, example, message};
 use crate::net::http::Retry;
 

@@ -6,8 +6,8 @@ use std::sync::Mutex;
 
 use super::*;
 use crate::base::units::AddressFilter;
+use crate::fleet::{KeyRule, parse_fleet};
 use crate::model::CheckKind;
-use crate::model::config::{KeyRule, parse_fleet};
 use crate::net::http::request::{self, Request};
 use crate::net::resolve::Resolver;
 use crate::net::tls::tests::server;

@@ -81,8 +81,9 @@ impl Rechecks {
 mod tests {
     use super::*;
     use crate::base::units::AddressFilter;
+    use crate::config::{agent_config_json, parse_agent_config};
+    use crate::fleet::{KeyRule, parse_fleet};
     use crate::model::Target;
-    use crate::model::config::{KeyRule, agent_config_json, parse_agent_config, parse_fleet};
 
     const FIVE_MINUTES: &str = r#""interval": "5m""#;
 

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use crate::base::json::{self, Field};
+use crate::fleet::{Fleet, KeyRule, parse_fleet};
 use crate::manager::alerts::receiver::{Obstacle, Receiver, ReceiverState};
 use crate::manager::board::{Board, BoardView, LinkState};
-use crate::manager::display::line::site_state;
 use crate::manager::silences::{Cause, Muted};
-use crate::manager::web::open_problems::{self, OpenProblem};
+use crate::manager::view::line::site_state;
+use crate::manager::view::web::open_problems::{self, OpenProblem};
 use crate::model::alert::{Notification, Subject};
-use crate::model::config::{Fleet, KeyRule, parse_fleet};
 use crate::model::maintenance::Pattern;
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Failure, FailureKind, Name, Phases, Sample, Tls, Wall};

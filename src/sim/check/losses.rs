@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use crate::link::protocol::Fork;
 use crate::model::{Epoch, Mono};
-use crate::net::link::protocol::Fork;
 use crate::sys::clock;
 
 /// An agent writes a record within this time, after which a kill must not lose it.

@@ -102,6 +102,9 @@ use super::host::Host;
 use super::operator::{JOB, first_name, number};
 use crate::agent::simulated::SimAgent;
 use crate::base::json;
+use crate::config;
+use crate::fleet::KeyRule;
+use crate::link::protocol::{self, Message};
 use crate::manager::command::audit::{self, EpochAudit};
 use crate::manager::evaluate::health::State;
 use crate::manager::fleet_file;
@@ -111,14 +114,11 @@ use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
 use crate::manager::store::run_log::{self, Runs};
 use crate::model::alert::{AlertEvent, Condition, Notification as Alert, Subject};
-use crate::model::config::{self, KeyRule};
 use crate::model::heartbeat::SecretHash;
 use crate::model::record::{self, Body, GapReason, Record};
 use crate::model::{ContentHash, Epoch, Mono, Name, Sample, Target, Wall, micros};
-use crate::net::link::protocol::{self, Message};
-use crate::sys::clock;
-use crate::sys::files;
 use crate::sys::journal::{DamagedLines, SegmentHeader};
+use crate::sys::{clock, files};
 
 /// A violated invariant, and the log of the events that led to it.
 #[derive(Debug)]

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use super::intake::Intake;
 use super::{Link, lock, next_keepalive};
 use crate::base::error::{Error, Result};
+use crate::config::Capabilities;
+use crate::link::protocol::Hello;
 use crate::manager::board::Origin;
 use crate::model::Mono;
-use crate::model::config::Capabilities;
-use crate::net::link::protocol::Hello;
 use crate::sys::clock;
 use crate::sys::files::simulated as disk;
 

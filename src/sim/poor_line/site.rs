@@ -4,13 +4,13 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::agent::simulated::{Finding, SimAgent, SimSession};
+use crate::line::path::{Contact, Dialled};
 use crate::manager::evaluate::site::DegradedPeriod;
 use crate::manager::history::report::Report;
 use crate::manager::simulated::{SimLink, SimManager};
 use crate::model::alert::AlertEvent;
 use crate::model::{FailureKind, Mono, Wall};
 use crate::probe::hop::{HopPing, HopReply};
-use crate::probe::path::{Contact, Dialled};
 use crate::sim::fleet::fleet_path;
 use crate::sim::host::{BEGINS_MS, Host};
 use crate::sys::clock::{self, simulated as time};

@@ -7,19 +7,18 @@ use std::time::Duration;
 use super::promises::open_alerts;
 use super::world::{Additions, END_S, MAIN_LINE, ManagerAt, Object, Server, World, second};
 use crate::agent::simulated::{SimAgent, SimSession};
+use crate::line::path::{Contact, Dialled};
 use crate::manager::history::report::Report;
 use crate::manager::simulated::{SimLink, SimManager};
 use crate::model::alert::AlertEvent;
 use crate::model::{Mono, Name, Target};
 use crate::net::backoff::backoff_delay;
-use crate::probe::path::{Contact, Dialled};
 use crate::sim::fleet::fleet_path;
 use crate::sim::host::Host;
 use crate::sim::setting;
 use crate::sim::wire::Side;
-use crate::sys::clock;
 use crate::sys::clock::simulated::{self as time, SeededRng};
-use crate::sys::files;
+use crate::sys::{clock, files};
 
 const SPOOL_BYTES: u64 = 64 << 20;
 /// How often the fleet file is edited, which must change neither the report nor the alerts.

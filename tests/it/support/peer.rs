@@ -3,10 +3,10 @@
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
 
+use tcpmon::link::protocol::handshake::{Opening, Secrets, Side, read_opening};
+use tcpmon::link::protocol::{self, Hello, Message, Offer, Role, Status};
 use tcpmon::model::key::{Identity, Key};
 use tcpmon::model::{ContentHash, Id, Revision, Wall};
-use tcpmon::net::link::protocol::handshake::{Opening, Secrets, Side, read_opening};
-use tcpmon::net::link::protocol::{self, Hello, Message, Offer, Role, Status};
 
 use super::SCRIPT_TIMEOUT;
 
@@ -56,7 +56,7 @@ impl Peer {
         let line = peer.line().expect("the other side closed the connection");
         let theirs = read_opening(line.as_bytes()).expect("an opening");
         let secrets = opening.agree(&theirs, line.as_bytes()).expect("secrets");
-        let line = secrets.introduce(hello, identity);
+        let line = Message::Hello(secrets.prove(hello, identity)).line();
         peer.secrets = Some(secrets);
         peer.send(line.as_bytes());
         peer

@@ -15,17 +15,17 @@ struct Layers {
 const LAYERS: [Layers; 2] = [
     Layers {
         parent: "",
-        order: &["base", "model", "sys", "net", "probe", "server", "agent", "manager"],
+        order: &[
+            "base", "model", "config", "fleet", "sys", "net", "link", "probe", "line", "server",
+            "agent", "manager",
+        ],
     },
     Layers {
         parent: "manager::",
         order: &[
-            "clock_step",
-            "silences",
-            "pins",
-            "fleet_file",
-            "webhook_format",
             "evaluate",
+            "silences",
+            "fleet_file",
             "gate",
             "board",
             "wording",
@@ -33,11 +33,10 @@ const LAYERS: [Layers; 2] = [
             "shared",
             "collect",
             "alerts",
-            "exporter",
+            "export",
             "runtime",
-            "display",
             "history",
-            "web",
+            "view",
             "command",
         ],
     },
@@ -50,7 +49,12 @@ struct Restriction {
     reason: &'static str,
 }
 
-const RESTRICTIONS: [Restriction; 4] = [
+const RESTRICTIONS: [Restriction; 5] = [
+    Restriction {
+        modules: &["sys", "net", "link", "probe", "line", "server", "agent"],
+        must_not_use: &["fleet"],
+        reason: "only the manager knows the fleet file",
+    },
     Restriction {
         modules: &["agent", "manager"],
         must_not_use: &["server"],
@@ -60,8 +64,8 @@ const RESTRICTIONS: [Restriction; 4] = [
         modules: &[
             "net::tls",
             "net::graceful_close",
-            "net::link::protocol",
-            "probe::path",
+            "link::protocol",
+            "line::path",
             "probe::schedule",
             "probe::tcp::script_runner",
             "manager::evaluate",
@@ -71,7 +75,14 @@ const RESTRICTIONS: [Restriction; 4] = [
         reason: "pure logic takes the time and its input as arguments",
     },
     Restriction {
-        modules: &["probe", "agent::link", "agent::prober", "agent::recorder", "agent::spool"],
+        modules: &[
+            "probe",
+            "line",
+            "agent::link",
+            "agent::prober",
+            "agent::recorder",
+            "agent::spool",
+        ],
         must_not_use: &["agent::plugin", "agent::http", "net::delivery", "model::metrics"],
         reason: "measuring and storing a result does not depend on optional features",
     },
@@ -82,7 +93,7 @@ const RESTRICTIONS: [Restriction; 4] = [
             "manager::history::report",
             "manager::history::trends",
             "manager::history::year",
-            "manager::web",
+            "manager::view",
         ],
         must_not_use: &[
             "manager::history::archive",
@@ -298,8 +309,13 @@ fn the_layer_rule_detects_violations() {
         ("src/agent/a.rs", "use crate::server;", false),
         ("src/server.rs", "use crate::agent;", false),
         ("src/agent/a.rs", "use crate::clock;", false),
+        ("src/config/a.rs", "use crate::fleet::Fleet;", false),
+        ("src/agent/a.rs", "use crate::fleet::Fleet;", false),
+        ("src/net/a.rs", "use crate::link::channel;", false),
+        ("src/probe/a.rs", "use crate::line::path;", false),
+        ("src/manager/history/a.rs", "use crate::manager::view::line;", false),
         ("src/utilities.rs", "fn f() {}", false),
-        ("src/manager/board/mod.rs", "use super::web;", false),
+        ("src/manager/board/mod.rs", "use super::view;", false),
         ("src/net/tls/a.rs", "use crate::sys::clock;", false),
         ("src/agent/spool/mod.rs", "use super::http;", false),
         ("src/manager/history/year.rs", "use super::window::HistoryWindow;", true),

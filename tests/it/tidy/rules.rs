@@ -30,7 +30,13 @@ const RESTRICTED_APIS: [(&str, &[&str], &[&str]); 3] = [
             "to_socket_addrs",
         ],
         // On Linux, a bound socket is the lock of a data directory.
-        &["src/net/", "src/probe/", "src/sys/files/lock.rs", "src/sys/files/run_as_owner.rs"],
+        &[
+            "src/net/",
+            "src/link/",
+            "src/probe/",
+            "src/sys/files/lock.rs",
+            "src/sys/files/run_as_owner.rs",
+        ],
     ),
     (
         "files",

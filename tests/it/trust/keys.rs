@@ -4,8 +4,8 @@
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 
+use tcpmon::link::protocol::handshake::{Opening, Side};
 use tcpmon::model::key;
-use tcpmon::net::link::protocol::handshake::{Opening, Side};
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, times, welcome_a_guest};
 use crate::support::{Meddler, Peer, Proxy, Running, Site, Way, own_loopback};

@@ -1,10 +1,9 @@
 //! Tests the permissions in a manager's key. A read-only key receives every result but can't change
 //! anything.
 
-use tcpmon::model::key;
-use tcpmon::model::{Id, Mono, Revision};
-use tcpmon::net::link::channel::{self, Channel, LocalEndpoint};
-use tcpmon::net::link::protocol::{self, Message, Offer, Role};
+use tcpmon::link::channel::{self, Channel, LocalEndpoint};
+use tcpmon::link::protocol::{self, Message, Offer, Role};
+use tcpmon::model::{Id, Mono, Revision, key};
 use tcpmon::net::resolve::Resolver;
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, times};

@@ -4,9 +4,9 @@
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
+use tcpmon::link::channel::{self, LocalEndpoint};
+use tcpmon::link::protocol::{Hello, Message, Role};
 use tcpmon::model::{Id, Wall};
-use tcpmon::net::link::channel::{self, LocalEndpoint};
-use tcpmon::net::link::protocol::{Hello, Message, Role};
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, times};
 use crate::support::{Peer, Running, SCRIPT_TIMEOUT, Site, manager, program, run, until};

@@ -16,14 +16,13 @@ use std::time::Duration;
 use super::session::Session;
 use crate::agent::lock;
 use crate::agent::spool::FLUSH_DEFAULT;
+use crate::line::path::PathSummary;
+use crate::link::protocol::{self, Cursor, EpochRange, Message, Status};
 use crate::model::line::{LineQuality, LineStatus};
 use crate::model::record::GapReason;
 use crate::model::{Epoch, Mono};
-use crate::net::link::protocol::{self, Cursor, EpochRange, Message, Status};
-use crate::probe::path::PathSummary;
-use crate::sys::clock;
 use crate::sys::journal::Follower;
-use crate::sys::log;
+use crate::sys::{clock, log};
 use states::StateQueue;
 
 /// Number of bytes of records to send before checking for more urgent messages.

@@ -8,8 +8,8 @@ use std::collections::{HashSet, VecDeque};
 use std::time::Duration;
 
 use crate::agent::recorder::Recorder;
+use crate::link::protocol::TargetNow;
 use crate::model::{Mono, Name};
-use crate::net::link::protocol::TargetNow;
 use crate::sys::clock;
 
 /// Minimum interval between checks for changed target states while there is a backlog of records.

@@ -9,6 +9,7 @@ use super::Receiver;
 use super::state::{Notified, covers};
 use crate::base::sort::CompactSort;
 use crate::base::text::format_list;
+use crate::fleet::Selection;
 use crate::manager::alerts::coverage::{AgentReview, Observer, Review};
 use crate::manager::board::{AlertSource, BlindSpot, SiteReach, Visibility, VisibleTrouble};
 use crate::manager::evaluate::blindness::Blindness;
@@ -18,7 +19,6 @@ use crate::model::alert::{
     AlertEvent, Change, Condition, EventKind, Notification, PayloadFormat, Subject, TimedCondition,
     Urgency,
 };
-use crate::model::config::Selection;
 use crate::model::symptom::Grade;
 use crate::model::{Name, Wall};
 

@@ -9,9 +9,9 @@
 use std::collections::HashMap;
 
 use super::state::{Opened, ReceiverState};
+use crate::fleet::Fleet;
 use crate::model::Name;
 use crate::model::alert::{AlertEvent, AlertRule, Labels, Notification, Subject, Urgency};
-use crate::model::config::Fleet;
 
 /// The groups and tags that a new incident gets.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

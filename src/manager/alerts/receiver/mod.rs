@@ -34,14 +34,14 @@ use self::state::is_site_problem;
 pub use self::state::{Notified, ReceiverState};
 use super::coverage::{self, AgentReview, Incident, Observer, Review};
 use crate::base::time_zone::Zone;
+use crate::fleet::{BUILT_IN, Fleet, Selection};
 use crate::manager::board::AlertSource;
-use crate::manager::clock_step::{ClockStep, Times};
+use crate::manager::evaluate::clock_step::{ClockStep, Times};
 use crate::manager::gate::delays;
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, EventKind, Notification,
     PayloadFormat, Subject, Urgency,
 };
-use crate::model::config::{BUILT_IN, Fleet, Selection};
 use crate::model::wording::Closure;
 use crate::model::{Name, Wall};
 

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use super::recipients::Recipients;
 use crate::base::json::object_fields;
+use crate::fleet::{Catalogue, FORGOTTEN, Selection};
 use crate::manager::alerts::coverage::{AgentReview, Incident, Review};
 use crate::manager::board::AlertSource;
-use crate::manager::clock_step::{ClockStep, Times};
+use crate::manager::evaluate::clock_step::{ClockStep, Times};
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Labels, Notification, Subject,
     TimedCondition, Urgency,
 };
-use crate::model::config::{Catalogue, FORGOTTEN, Selection};
 use crate::model::symptom::Grade;
 use crate::model::{Name, Wall};
 use crate::net::delivery::{Attempt, KnownServer};

@@ -12,11 +12,11 @@ use std::time::Duration;
 
 use crate::base::error::Result;
 use crate::base::sort::CompactSort;
+use crate::fleet::Fleet;
 use crate::manager::board::LinkState;
 use crate::manager::store::agent_state::{AgentState, Disconnection};
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
-use crate::model::config::Fleet;
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Name, Wall};

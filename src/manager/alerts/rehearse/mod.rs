@@ -12,13 +12,13 @@ use std::path::Path;
 use std::thread;
 
 use crate::base::error::Result;
+use crate::fleet::Fleet;
 use crate::manager::alerts::receiver::{Receiver, ReceiverState};
 use crate::manager::board::rounds::{self, Rounds};
 use crate::manager::board::{Board, LinkState};
 use crate::manager::silences::Silences;
 use crate::manager::store::replay::uncompacted_since;
 use crate::model::alert::{Condition, Notification, Subject};
-use crate::model::config::Fleet;
 use crate::model::maintenance::Span;
 use crate::model::record::Body;
 use crate::model::{ByName, Name, Wall};

@@ -1,8 +1,8 @@
 //! Tests for the detection of missed outages and for the text output.
 
 use super::*;
+use crate::fleet::{KeyRule, parse_fleet};
 use crate::model::alert::{AlertEvent, Change, Condition};
-use crate::model::config::{KeyRule, parse_fleet};
 use crate::model::record::Record;
 use crate::model::{Epoch, PathEvidence, PathFault, PathState};
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 use super::origin::Origin;
 use crate::base::text::{format_list, with_cause};
 use crate::base::units::pluralize;
+use crate::config::Limitations;
 use crate::manager::board::stops::Stops;
 use crate::manager::gate::delays;
-use crate::model::config::Limitations;
 use crate::model::line::LineStatus;
 use crate::model::maintenance::Span;
 use crate::model::wording::Problem;
@@ -65,7 +65,7 @@ pub struct LinkState {
     pub limitations: Option<Arc<Limitations>>,
     /// The error that the agent reports for its spool, or empty if there is none.
     pub spool_error: String,
-    /// When the agent lost its network, as reported in its [`crate::net::link::protocol::Status`].
+    /// When the agent lost its network, as reported in its [`crate::link::protocol::Status`].
     pub offline: Option<Wall>,
     /// The state of the agent's LAN and internet connection, with times on the agent's clock. Older
     /// agents do not report it.

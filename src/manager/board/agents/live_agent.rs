@@ -8,6 +8,8 @@ use super::origin::Origin;
 use super::site_alerts::SiteAlerts;
 use super::site_history::SiteHistory;
 use crate::base::units::Cidr;
+use crate::fleet::{AgentNames, BUILT_IN, Catalogue, Fleet, FleetAgent, Matcher};
+use crate::link::protocol::{KEEPALIVE_INTERVAL_S, TargetNow};
 use crate::manager::board::announced::Announced;
 use crate::manager::board::rows::{LiveRow, RowResult, Rows};
 use crate::manager::board::stops::Stops;
@@ -18,12 +20,10 @@ use crate::manager::evaluate::site::{Anchors, Away, Connectivity, Guess, offline
 use crate::manager::gate::{self, Facts, Hold};
 use crate::manager::silences::Cause;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
-use crate::model::config::{AgentNames, BUILT_IN, Catalogue, Fleet, FleetAgent, Matcher};
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record, SkipReason};
 use crate::model::symptom::SymptomSettings;
 use crate::model::{Epoch, Name, PathState, Versioned, Wall};
-use crate::net::link::protocol::{KEEPALIVE_INTERVAL_S, TargetNow};
 
 /// An agent that has sent nothing for this long has missed a keepalive.
 const OVERDUE_AFTER: Duration = Duration::from_secs(KEEPALIVE_INTERVAL_S + 3);

@@ -4,7 +4,7 @@
 use std::net::{IpAddr, TcpStream};
 
 use crate::base::units::{AddressScope, Cidr};
-use crate::model::config::Location;
+use crate::fleet::Location;
 
 /// The addresses at both ends of an agent's connection, as the manager sees them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

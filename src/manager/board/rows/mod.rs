@@ -16,6 +16,7 @@ use std::ops::Index;
 use std::time::Duration;
 
 use crate::base::memory;
+use crate::fleet::{Catalogue, CatalogueTarget, Fleet, FleetTarget, Matcher};
 use crate::manager::evaluate::behind_line::NetworkFaults;
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, take_due};
@@ -27,7 +28,6 @@ use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::row_driver::{self, RowRef, RowUpdate};
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::alert::Condition;
-use crate::model::config::{Catalogue, CatalogueTarget, Fleet, FleetTarget, Matcher};
 use crate::model::maintenance::{Span, TargetAndGroup};
 use crate::model::record::Record;
 use crate::model::{Certificate, DownWhen, Name, Rules, Target, Wall};
@@ -454,8 +454,7 @@ fn mark_dirty(dirty: &mut Vec<RowNo>, no: RowNo, row: &mut LiveRow) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manager::board::tests::at;
-    use crate::manager::board::tests::{fleet, name, record, rows_of};
+    use crate::manager::board::tests::{at, fleet, name, record, rows_of};
     use crate::manager::evaluate::row::RowRecord;
     use crate::model::record::Body;
     use crate::model::stats::Spans;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::certainty::{Round, TargetEvidence, is_revealed};
 use super::excuses::latest_results;
 use crate::base::units::AddressScope;
+use crate::fleet::Selection;
 use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::rows::{Role, Rows};
 use crate::manager::board::saved::{FinishedOutage, SiteLoss};
@@ -16,7 +17,6 @@ use crate::manager::gate::target::{NewLoss, hold_loss};
 use crate::manager::gate::unsteady::{Kind, Steadiness};
 use crate::manager::gate::{Facts, Hold};
 use crate::model::alert::Condition;
-use crate::model::config::Selection;
 use crate::model::maintenance::Span;
 use crate::model::{CheckKind, Name, Wall};
 
@@ -389,9 +389,9 @@ fn new_loss(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fleet::{KeyRule, parse_fleet};
     use crate::manager::board::tests::{MAJORITY, Play, at};
     use crate::manager::silences::{Cause, Muted};
-    use crate::model::config::{KeyRule, parse_fleet};
     use crate::model::maintenance::Pattern;
 
     const AGENTS: [&str; 3] = ["a", "b", "c"];

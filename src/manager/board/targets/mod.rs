@@ -15,12 +15,12 @@ use std::ops::Index;
 
 use super::rows::Rows;
 use super::saved::{SavedAnnouncements, TargetState};
+use crate::fleet::FORGOTTEN;
 use crate::manager::evaluate::fleet_timelines::take_due;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{IndexRange, TargetNo};
 use crate::manager::silences::Muted;
 use crate::model::alert::{Condition, TimedCondition};
-use crate::model::config::FORGOTTEN;
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
 

@@ -19,9 +19,9 @@ mod uplink;
 mod wrong_answers;
 
 use super::*;
+use crate::fleet::{Contact, FleetAgent, FleetTarget, KeyRule, parse_fleet};
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::alert::EventKind;
-use crate::model::config::{Contact, FleetAgent, FleetTarget, KeyRule, parse_fleet};
 use crate::model::{Failure, FailureKind, MonitoredTarget, Phases, Sample};
 
 pub fn name(text: &str) -> Name {

@@ -4,9 +4,9 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use super::*;
+use crate::fleet::Settings;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
-use crate::model::config::Settings;
 use crate::model::record::TargetSummary;
 use crate::model::stats::{Ratio, RecentStats};
 

@@ -14,13 +14,13 @@ use super::{
     Contact, Inner, LEAVE_TIMEOUT, Link, NEVER, STACK_BYTES, lock, next_keepalive, only_reads,
 };
 use crate::base::memory;
-use crate::model::config::FleetAgent;
-use crate::model::config::{self, Capabilities, Limitations};
+use crate::config::{self, Capabilities, Limitations};
+use crate::fleet::FleetAgent;
+use crate::link::protocol::{self, Message, Offer, Status};
 use crate::model::heartbeat::{KnownCheckIn, SecretHash};
 use crate::model::line::LineSettings;
 use crate::model::record::Body;
 use crate::model::{ContentHash, Mono, Name, Revision, Target, micros};
-use crate::net::link::protocol::{self, Message, Offer, Status};
 use crate::sys::{clock, threads};
 
 /// The pause before a configuration that the agent rejected is sent again.
@@ -341,9 +341,9 @@ mod tests {
 
     use super::*;
     use crate::base::units::AddressFilter;
+    use crate::link::protocol::{EpochRange, Hello, Role};
     use crate::manager::simulated::{SimLink, SimManager};
     use crate::model::{Epoch, Id, Wall};
-    use crate::net::link::protocol::{EpochRange, Hello, Role};
     use crate::sys::clock::simulated as time;
     use crate::sys::files::{self, simulated as disk};
 

@@ -3,8 +3,8 @@
 use super::typed::split_name;
 use crate::base::hint;
 use crate::base::secret::Secrecy;
-use crate::model::config::edit::{Setting, may_hold_secret};
-use crate::model::config::{BUILT_IN, Service, parse_typed_address};
+use crate::fleet::edit::{Setting, may_hold_secret};
+use crate::fleet::{BUILT_IN, Service, parse_typed_address};
 
 /// Returns `NAME=ADDRESS` for the check of `row`, or `None` if that has a secret or needs settings.
 pub(super) fn argument(name: &str, row: &Service) -> Option<String> {

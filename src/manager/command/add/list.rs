@@ -8,10 +8,9 @@ use super::rows::{AddOutcome, add_rows_to};
 use crate::base::error::{Context, Error, Result};
 use crate::base::text::{encoding, format_list, limit_lines};
 use crate::base::units::format_size;
+use crate::config::FLEET_BYTES_MAX;
+use crate::fleet::{DisabledRows, Fleet, List, is_json, parse_list, parse_list_with};
 use crate::model::Name;
-use crate::model::config::{
-    DisabledRows, FLEET_BYTES_MAX, Fleet, List, is_json, parse_list, parse_list_with,
-};
 
 /// Maximum number of errors that are shown for input that is mostly unreadable.
 const ERRORS_MAX: usize = 10;

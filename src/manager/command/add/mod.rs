@@ -18,12 +18,13 @@ use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::json::{self, Object};
 use crate::base::text::escape_lines;
+use crate::config::TARGETS_MAX;
+use crate::fleet::edit::Setting;
+use crate::fleet::{Fleet, FleetTarget};
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
 use crate::manager::command::editor::{Caller, FleetEditor, JSON, heartbeat_names};
 use crate::manager::command::glance;
 use crate::model::Name;
-use crate::model::config::edit::Setting;
-use crate::model::config::{Fleet, FleetTarget, TARGETS_MAX};
 use crate::model::heartbeat::PATH_PREFIX;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
@@ -244,7 +245,7 @@ fn find_url(instructions: &str, name: &Name) -> Option<String> {
 #[cfg(test)]
 pub fn tried(list: &str) -> Result<String> {
     let mut fleet = Fleet::default();
-    add_rows(&mut fleet, &crate::model::config::parse_service_list(list)).require_none_skipped()?;
+    add_rows(&mut fleet, &crate::fleet::parse_service_list(list)).require_none_skipped()?;
     Ok(fleet.to_json())
 }
 

@@ -1,7 +1,7 @@
 //! Chooses among the names that a new target could have.
 
-use crate::model::config::Service;
-use crate::model::config::naming::{name_after, sanitize};
+use crate::fleet::Service;
+use crate::fleet::naming::{name_after, sanitize};
 use crate::model::{CheckKind, Name, TargetAddress};
 
 /// Returns possible target names for an imported row, best first: `NAME`, `NAME-SERVICE` and

@@ -6,8 +6,8 @@ use super::AddOutcome;
 use crate::base::error::Result;
 use crate::base::secret::Written;
 use crate::base::units::format_duration;
+use crate::fleet::{Fleet, FleetTarget, KeyRule};
 use crate::manager::fleet_file;
-use crate::model::config::{Fleet, FleetTarget, KeyRule};
 
 /// Maximum number of targets that are shown after an import.
 pub(super) const SHOWN_TARGETS_MAX: usize = 20;

@@ -10,11 +10,12 @@ use crate::base::hint;
 use crate::base::secret::Credentials;
 use crate::base::text::{format_list, limit_lines};
 use crate::base::units::Host;
-use crate::model::config::edit::{Setting, fail_on_problems};
-use crate::model::config::{
-    BUILT_IN, Exchange, Fleet, FleetAgent, FleetTarget, NO_PORT, PROBLEMS_MAX, Placements,
-    RowTraits, SCHEMES_HINT, Service, SkipReason, USES_UDP, default_name_for, has_udp_scheme,
-    naming, quoted, require_interface, scheme_problem, unspoken_scheme,
+use crate::config::{Exchange, PROBLEMS_MAX, quoted};
+use crate::fleet::edit::{Setting, fail_on_problems};
+use crate::fleet::{
+    BUILT_IN, Fleet, FleetAgent, FleetTarget, NO_PORT, Placements, RowTraits, SCHEMES_HINT,
+    Service, SkipReason, USES_UDP, default_name_for, has_udp_scheme, naming, require_interface,
+    scheme_problem, unspoken_scheme,
 };
 use crate::model::{CheckKind, Name, TargetAddress};
 use crate::sys::container;

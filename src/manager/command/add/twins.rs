@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-use crate::model::config::{Fleet, Service, is_private};
+use crate::fleet::{Fleet, Service, is_private};
 
 /// Forgets those of the `twins`, which are positions in the fleet, that are other devices than their
 /// `rows`. The target's own agents decide. If it names none, it comes from an earlier import if most

@@ -4,11 +4,10 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 
 use crate::base::text::QUOTES;
+use crate::config::Exchange;
+use crate::fleet::edit::is_target_key;
+use crate::fleet::{Check, Service, SkipReason, parse_service_list, parse_typed_address};
 use crate::model::TargetAddress;
-use crate::model::config::edit::is_target_key;
-use crate::model::config::{
-    Check, Exchange, Service, SkipReason, parse_service_list, parse_typed_address,
-};
 use crate::model::cron::Cron;
 
 const EXPECTED: &str = "expected NAME=HOST:PORT such as \"nas=10.0.0.7:443\"";

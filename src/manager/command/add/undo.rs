@@ -73,8 +73,8 @@ pub(in crate::manager::command) fn handle_new_since(core: &Core, since: &str) ->
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fleet::KeyRule;
     use crate::manager::command::editor::Caller;
-    use crate::model::config::KeyRule;
 
     #[test]
     fn a_long_list_gets_no_command_with_a_placeholder() {

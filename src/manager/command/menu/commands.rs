@@ -7,13 +7,13 @@ use std::process::{Command, Stdio};
 use super::{Console, Menu};
 use crate::base::error::{Context, Error, Result};
 use crate::base::text::format_list;
+use crate::fleet::KeyRule;
 use crate::manager::command::editor::{Caller, EditCommand, FleetEditor, heartbeat_names};
 use crate::manager::command::{
     COMMANDS, add, fit_output, invite, listening, live, maintenance, remove, set, synonym_hint,
     zone,
 };
 use crate::manager::fleet_file;
-use crate::model::config::KeyRule;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::environment;
 use crate::sys::files::Owner;

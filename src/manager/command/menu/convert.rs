@@ -12,11 +12,12 @@ use crate::base::error::{Error, Result};
 use crate::base::json::{self, Value};
 use crate::base::text::{encoding, limit_lines};
 use crate::base::units::pluralize;
+use crate::config::{PROBLEMS_MAX, refines_check};
+use crate::fleet::{Fleet, KeyRule};
 use crate::manager::command::add::{self, AddOutcome};
 use crate::manager::command::list_file::List;
 use crate::manager::fleet_file;
 use crate::model::CheckKind;
-use crate::model::config::{Fleet, KeyRule, PROBLEMS_MAX, refines_check};
 use crate::model::http::compact_json;
 use crate::sys::files;
 

@@ -6,10 +6,10 @@
 use std::path::{Path, PathBuf};
 
 use crate::base::crc32::crc32;
+use crate::fleet::Fleet;
 use crate::manager::command::control_client::FLEET_FILE;
 use crate::manager::command::list_file::FLEET_FROM_LIST;
 use crate::manager::fleet_file::{self, absolute_path, base_dir, is_same_file};
-use crate::model::config::Fleet;
 use crate::sys::files;
 
 const COMMENT_START: &str = "converted from ";

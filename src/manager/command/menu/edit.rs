@@ -10,11 +10,11 @@ use super::mail::NewMailReceiver;
 use super::screen::{self, PAGE_ROWS};
 use super::{Console, Menu};
 use crate::base::error::Result;
+use crate::fleet::Fleet;
+use crate::fleet::edit::{Section, Selector, Setting};
 use crate::manager::command::live::AskManager;
 use crate::manager::command::{rehearse, set};
 use crate::manager::fleet_file;
-use crate::model::config::Fleet;
-use crate::model::config::edit::{Section, Selector, Setting};
 
 /// The state that the screen keeps from one line of input to the next.
 #[derive(Default)]

@@ -19,12 +19,12 @@ use super::{Console, Menu, parse_yes_or_no};
 use crate::base::text::{encoding, format_list};
 use crate::base::units::HostPort;
 use crate::base::{hint, json};
+use crate::fleet::edit::{Section, Selector, Setting};
+use crate::fleet::{BUILT_IN, Contact, Fleet, FleetAgent};
 use crate::manager::board::MAX_LISTED_NAMES;
 use crate::manager::command::control_client::FREE_AGENT;
 use crate::manager::fleet_file::{self, absolute_path, is_same_file};
 use crate::model::Name;
-use crate::model::config::edit::{Section, Selector, Setting};
-use crate::model::config::{BUILT_IN, Contact, Fleet, FleetAgent};
 
 /// An agent's default listening address.
 pub(super) const AGENT_LISTENS_ON: &str = "127.0.0.1:65432";

@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 
 use super::host_agent::Occasion;
 use super::{Console, MainInput, Menu, first_file, parse_yes_or_no};
+use crate::fleet::{Fleet, is_header_row};
 use crate::manager::command::add;
 use crate::manager::command::control_client::FLEET_FILE;
 use crate::manager::command::list_file::{FLEET_FROM_LIST, List};
 use crate::manager::fleet_file;
-use crate::model::config::{Fleet, is_header_row};
 use crate::sys::files;
 
 /// Returns whether `text`, which was typed or pasted, is for the importer. That is so if it has the

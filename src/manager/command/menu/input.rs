@@ -12,11 +12,11 @@ use crate::base::error::{Error, Result};
 use crate::base::json;
 use crate::base::text::closest_match;
 use crate::base::text::redact::redact_input;
+use crate::fleet::edit::{Section, Selector, Setting, SettingRow, is_target_key};
+use crate::fleet::{Fleet, naming};
 use crate::manager::command::add::{ADD, is_setting};
 use crate::manager::command::set::address_with_port;
 use crate::model::Name;
-use crate::model::config::edit::{Section, Selector, Setting, SettingRow, is_target_key};
-use crate::model::config::{Fleet, naming};
 
 pub(super) const HELP: &[&str] = &[
     "  NAME                   show and change its settings",
@@ -434,7 +434,7 @@ fn has_settings(words: &[&str]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::fleet::{KeyRule, parse_fleet};
 
     #[test]
     fn urgent_names_a_new_target_if_an_address_follows() {

@@ -10,13 +10,13 @@ use crate::base::error::{Error, Result};
 use crate::base::json::{self, Kind};
 use crate::base::sort::CompactSort;
 use crate::base::text;
+use crate::fleet::edit::{Section, Selector, Setting};
+use crate::fleet::{Fleet, FleetTarget, KeyRule, parse_fleet};
 use crate::manager::command::editor::{Caller, FleetEditor};
 use crate::manager::command::list_file::{List, describe_problems, lacks_targets};
 use crate::manager::command::{add, args, chosen_file, control_client, editor, validate};
 use crate::manager::fleet_file::{self, KeyFiles};
 use crate::model::Name;
-use crate::model::config::edit::{Section, Selector, Setting};
-use crate::model::config::{Fleet, FleetTarget, KeyRule, parse_fleet};
 use crate::sys::cli::EarlyExit;
 use crate::sys::files;
 

@@ -4,11 +4,11 @@
 
 use crate::base::error::{Error, Result};
 use crate::base::secret::{Credentials, Secret, Template, split_login, split_user_info};
+use crate::fleet::edit::{Section, Selector, Setting};
 use crate::manager::command::editor::FleetEditor;
 use crate::manager::command::secret_file;
 use crate::model::Name;
 use crate::model::alert::{Mailbox, SmtpUrl, UrlTemplate};
-use crate::model::config::edit::{Section, Selector, Setting};
 
 const USAGE: &str = "expected alert NAME URL ADDRESS, such as: \
                      alert ops smtps://alerts@example.org@mail.example.org ops@example.org";

@@ -3,10 +3,10 @@
 use std::ops::RangeInclusive;
 
 use crate::base::text::{self, display_width, table::table};
+use crate::fleet::Fleet;
+use crate::fleet::edit::{Section, Selector, SettingRow};
 use crate::manager::command::glance::{self, Glance};
 use crate::manager::command::live::AskManager;
-use crate::model::config::Fleet;
-use crate::model::config::edit::{Section, Selector, SettingRow};
 use crate::model::wording::NOT_MEASURED;
 
 /// The number of rows per page. It leaves room for the outcome of the previous input.

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use super::{Console, Menu};
 use crate::base::text::format_list;
+use crate::fleet::Fleet;
 use crate::manager::board::MAX_LISTED_NAMES;
-use crate::model::config::Fleet;
 
 impl Menu<'_> {
     /// Returns whether to switch to `next`, the fleet at `path`. A script isn't asked.

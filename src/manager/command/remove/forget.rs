@@ -8,6 +8,8 @@ use std::sync::Arc;
 use super::{LISTED_NAMES_MAX, describe_removal, leftovers, write_removed};
 use crate::base::error::{Error, Result};
 use crate::base::text::format_list;
+use crate::fleet::edit::{Removed, Section};
+use crate::fleet::{CatalogueTarget, Fleet, FleetTarget};
 use crate::manager::command::args;
 use crate::manager::command::control_client::{FORGET, HAS_DATA, LOAD, send_request_or_fail};
 use crate::manager::command::editor::FleetEditor;
@@ -15,8 +17,6 @@ use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::manager::store::matching::agent_names;
 use crate::manager::store::{agent_state, replay};
-use crate::model::config::edit::{Removed, Section};
-use crate::model::config::{CatalogueTarget, Fleet, FleetTarget};
 use crate::model::maintenance::{AGENT, Pattern, any_matches};
 use crate::model::{Name, TargetAddress};
 use crate::sys::cli::{Args, EarlyExit};
@@ -291,7 +291,7 @@ fn describe_outcome(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::fleet::{KeyRule, parse_fleet};
 
     #[test]
     fn a_wildcard_also_forgets_the_targets_that_were_removed_earlier() {

@@ -1,9 +1,9 @@
 //! Names what a group leaves behind when its targets are removed, so that a former customer isn't paged.
 
 use crate::base::hint;
+use crate::fleet::edit::{Section, Selector};
+use crate::fleet::{BUILT_IN, Fleet};
 use crate::model::Name;
-use crate::model::config::edit::{Section, Selector};
-use crate::model::config::{BUILT_IN, Fleet};
 use crate::model::maintenance::Pattern;
 
 /// Returns lines with the commands that remove the receivers, exports, logins and agents of the groups
@@ -101,7 +101,7 @@ fn remove_command(entries: &[Selector]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::fleet::{KeyRule, parse_fleet};
 
     const FLEET: &[u8] = br#"{
         "agents": [{"name":"pi","dials_in":true}, {"name":"hub","dials_in":true}],

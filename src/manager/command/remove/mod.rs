@@ -12,14 +12,15 @@ use crate::base::hint;
 use crate::base::json::Object;
 use crate::base::text::format_list;
 use crate::base::units::pluralize;
+use crate::config::TARGETS_MAX;
+use crate::fleet::Fleet;
+use crate::fleet::edit::Removed;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
 use crate::manager::command::control_client::{NEVER_UP, describe_undo};
 use crate::manager::command::editor::{Caller, FleetEditor, JSON, escaped_lines, heartbeat_names};
 use crate::manager::evaluate::health::State;
 use crate::manager::fleet_file::{self, absolute_path};
 use crate::manager::runtime::Core;
-use crate::model::config::edit::Removed;
-use crate::model::config::{Fleet, TARGETS_MAX};
 use crate::model::maintenance::GROUP;
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::files::Owner;
@@ -181,7 +182,7 @@ fn describe_removal(path: &Path, removed: &Removed) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::fleet::{KeyRule, parse_fleet};
 
     #[test]
     fn a_group_without_targets_is_not_reported_as_removed() {

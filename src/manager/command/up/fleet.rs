@@ -10,10 +10,10 @@ use crate::base::error::Result;
 use crate::base::hint;
 use crate::base::time_zone::Zone;
 use crate::base::units::{AddressScope, Host};
+use crate::fleet::{Fleet, FleetAgent, KeyRule, Placements, parse_fleet};
 use crate::manager::command::add::{AddOutcome, add_typed, first_results};
 use crate::manager::command::editor::{FleetEditor, heartbeat_names};
 use crate::manager::fleet_file;
-use crate::model::config::{Fleet, FleetAgent, KeyRule, Placements, parse_fleet};
 use crate::model::{Name, network_of};
 
 /// The fleet file of a new installation.

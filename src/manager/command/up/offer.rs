@@ -7,10 +7,10 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use crate::base::error::Result;
 use crate::base::units::Host;
+use crate::fleet::edit::Setting;
+use crate::fleet::{BUILT_IN, Fleet};
 use crate::manager::command::add::add_typed;
 use crate::manager::command::menu::parse_yes_or_no;
-use crate::model::config::edit::Setting;
-use crate::model::config::{BUILT_IN, Fleet};
 
 /// A host to ping.
 #[derive(Clone, Copy)]
@@ -88,7 +88,7 @@ pub(super) fn add(fleet: &mut Fleet, hosts: &[Offered]) -> Result<Vec<&'static s
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::fleet::{KeyRule, parse_fleet};
 
     #[test]
     fn only_a_yes_accepts() {

@@ -5,13 +5,13 @@ use crate::base::hint;
 use crate::base::secret::Environment;
 use crate::base::text::encoding;
 use crate::base::units::{HttpUrl, URL_LEN_MAX};
+use crate::fleet::Fleet;
+use crate::fleet::edit::{Section, Selector, Setting};
 use crate::manager::command::editor::FleetEditor;
 use crate::manager::command::{secret_file, set};
+use crate::manager::fleet_file::webhook_format::{self, Advice};
 use crate::manager::fleet_file::{self, READ};
-use crate::manager::webhook_format::{self, Advice};
 use crate::model::alert::{AlertRule, DeliveryMethod, Endpoint, PayloadFormat};
-use crate::model::config::Fleet;
-use crate::model::config::edit::{Section, Selector, Setting};
 use crate::sys::files;
 
 /// A webhook whose URL is valid for its format.

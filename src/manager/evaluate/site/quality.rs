@@ -1,5 +1,6 @@
 //! Sums up the quality records of a line over any period.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use crate::model::line::{GatewayQuality, LineLatency, LineQuality};
@@ -8,6 +9,13 @@ use crate::model::stats::Ratio;
 
 /// A degraded period ends if the line is not measured for this long.
 pub(super) const UNMEASURED_MAX: Duration = Duration::from_secs(600);
+
+/// The latency and the loss to the router from which they are worth pointing out.
+const NOTABLE_US: u64 = 30_000;
+const NOTABLE_LOSS: f64 = 0.01;
+/// The range of the router's figure, relative to that of the far ends, in which it explains most of it.
+/// A router that is far worse than the hosts behind it is only bad at replying.
+const EXPLAINING: RangeInclusive<f64> = 0.5..=2.0;
 
 /// The quality of a line over any period. Each measurement is weighted by its duration, because the
 /// agent pings faster while it suspects loss.
@@ -48,6 +56,18 @@ impl WeightedMean {
 }
 
 impl QualitySummary {
+    pub(crate) fn lan_explains_delay(&self) -> bool {
+        let (Some(gateway), Some(all)) = (self.gateway(), self.latency()) else { return false };
+        gateway.p50_us >= NOTABLE_US
+            && EXPLAINING.contains(&(gateway.p50_us as f64 / all.p50_us as f64))
+    }
+
+    pub(crate) fn lan_explains_loss(&self) -> bool {
+        let Some(gateway) = self.gateway() else { return false };
+        let loss = gateway.loss().fraction();
+        loss >= NOTABLE_LOSS && EXPLAINING.contains(&(loss / self.loss().fraction()))
+    }
+
     /// The length of the form in which the archive stores a summary.
     pub const NUMBERS: usize = 22;
 

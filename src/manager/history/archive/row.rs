@@ -7,13 +7,13 @@ use std::time::Duration;
 use super::figures::{Figures, FiguresBuilder, Slice};
 use super::packing::{Packer, Unpacker};
 use crate::base::json::{Field, Value, object_fields};
+use crate::fleet::{Catalogue, CatalogueTarget, TargetId};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::site::DatedTrace;
 use crate::manager::evaluate::timeline::{
     StateChange, Timeline, keep_latest, merge_old_slow_periods, overlay, restrict,
 };
 use crate::manager::history::statistics::ProbeCounts;
-use crate::model::config::{Catalogue, CatalogueTarget, TargetId};
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
@@ -269,7 +269,7 @@ impl ArchivedTimeline {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::fleet::{KeyRule, parse_fleet};
     use State::{Down, Stale, Up};
 
     fn span(from: u64, until: u64) -> Span {

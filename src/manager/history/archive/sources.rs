@@ -11,12 +11,12 @@
 
 use crate::base::crc32::crc32;
 use crate::base::json::{Field, object_fields};
+use crate::fleet::{Catalogue, Matcher};
 use crate::manager::board::MAX_CLOCK_SKEW_MS;
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::archive::RunEnd;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::inventory::{Inventory, Remains, SegmentExtent};
-use crate::model::config::{Catalogue, Matcher};
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record, SeqSpan};
 use crate::model::stats::Spans;
@@ -283,11 +283,11 @@ impl Sources {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fleet::{KeyRule, parse_fleet};
     use crate::manager::evaluate::site::Verdict;
     use crate::manager::store::agent_state::ClockSetting;
     use crate::manager::store::replay::tests::made::{self, name};
     use crate::model::Id;
-    use crate::model::config::{KeyRule, parse_fleet};
     use crate::model::record::{GapReason, TargetSummary};
     use crate::model::symptom::Symptom;
     use Remains::{Complete, Incomplete, Summarised};

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use crate::base::error::Result;
+use crate::fleet::Catalogue;
 use crate::manager::history::archive::day::{ArchivedDay, Header};
 use crate::manager::history::window::reading::histories;
 use crate::manager::store::archive::{ArchiveDir, ArchiveStore, Day};
 use crate::manager::store::run_log;
 use crate::model::Wall;
-use crate::model::config::Catalogue;
 
 pub(super) fn erase_forgotten(
     data: &Path,

@@ -9,6 +9,7 @@ use super::comments::Comments;
 use super::ledger::{Explanation, LISTED_MIN_MS, Ledger, UnobservedCause};
 use super::{Replayed, ReportStats, TargetReport};
 use crate::base::sort::CompactSort;
+use crate::fleet::{MaintenancePeriod, Selection};
 use crate::manager::evaluate::downtime::STARTS_WITHIN;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::lost_target::whole_failures;
@@ -16,7 +17,6 @@ use crate::manager::evaluate::row::stale_after;
 use crate::manager::evaluate::site::{SIGNIFICANT, SiteCause, SiteTimeline};
 use crate::manager::evaluate::timeline::{StateChange, periods_in};
 use crate::manager::history::scope::Scope;
-use crate::model::config::{MaintenancePeriod, Selection};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Failure, Name, Wall};
@@ -28,7 +28,7 @@ pub(super) const STORED_WITHIN: Duration = Duration::from_secs(120);
 
 /// An agent that may still deliver results for the report's period.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct PendingAgent {
+pub(crate) struct PendingAgent {
     pub name: Name,
     /// The time up to which the agent has delivered its records, or `None` if none of its records
     /// were found in the files read for this report.
@@ -37,7 +37,7 @@ pub(super) struct PendingAgent {
 
 /// One agent's failure to reach a target whose overall state was up for some of that time.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct PartialOutage {
+pub(crate) struct PartialOutage {
     pub target: Name,
     pub agent: Name,
     pub span: Span,
@@ -47,7 +47,7 @@ pub(super) struct PartialOutage {
 
 /// One occurrence of a maintenance window.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct MaintenanceEntry {
+pub(crate) struct MaintenanceEntry {
     pub span: Span,
     pub exclude: bool,
     /// When the maintenance window was added to the fleet file, if it was added retroactively.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::TargetReport;
 use crate::base::sort::CompactSort;
-use crate::model::config::Fleet;
+use crate::fleet::Fleet;
 use crate::model::maintenance::{Maintenance, Span, Weekly, any_matches};
 
 /// The settings of a window, apart from its targets and texts.

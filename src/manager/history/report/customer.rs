@@ -5,11 +5,10 @@
 
 use std::collections::HashMap;
 
-use super::wording::sender_lines;
-use super::{Audience, Report, TargetReport};
+use super::{Audience, Report, TargetReport, sender_lines};
+use crate::fleet::{Fleet, Selection};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::window::Outage;
-use crate::model::config::{Fleet, Selection};
 use crate::model::maintenance::{Pattern, Span};
 use crate::model::wording::Reason;
 use crate::model::{Failure, Name};

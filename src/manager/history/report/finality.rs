@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use super::account::{Accountant, PendingAgent, STORED_WITHIN};
 use super::{Report, TargetReport};
 use crate::base::text::format_list;
-use crate::model::config::{Fleet, RevisionKind};
+use crate::fleet::{Fleet, RevisionKind};
 use crate::model::{Name, Wall};
 
 /// Maximum number of agents listed by name in the note on missing results.
@@ -14,7 +14,7 @@ const AGENTS_LISTED_MAX: usize = 20;
 
 /// An edit that changed the report's period after its end.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Revision {
+pub(crate) struct Revision {
     pub at: Wall,
     kind: RevisionKind,
     /// The affected targets, as far as they are in the report.
@@ -101,7 +101,7 @@ impl Report {
     }
 
     /// Returns a dated sentence for each revision.
-    pub(super) fn describe_revisions(&self) -> Vec<String> {
+    pub(crate) fn describe_revisions(&self) -> Vec<String> {
         let mut sentences = Vec::new();
         for revision in &self.revisions {
             let at = self.local(revision.at).date_and_minute();
@@ -111,7 +111,7 @@ impl Report {
     }
 
     /// Describes a revision without naming anything that is not in the report.
-    pub(super) fn describe_revision(&self, revision: &Revision) -> String {
+    pub(crate) fn describe_revision(&self, revision: &Revision) -> String {
         let targets = if revision.targets.is_empty() {
             "a target that is not in this report".to_string()
         } else {

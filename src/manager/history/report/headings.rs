@@ -4,13 +4,13 @@ use std::collections::HashMap;
 
 use super::part::Row;
 use super::{Replayed, TargetReport};
+use crate::fleet::Fleet;
 use crate::model::Name;
-use crate::model::config::Fleet;
 use crate::model::wording::{OTHER_TARGETS, leading_site};
 
 /// A part of the table of targets, in the order of that table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Section<'r> {
+pub(crate) enum Section<'r> {
     /// The devices without a group at the site that has this title.
     Site(&'r str),
     Group(&'r Name),
@@ -18,7 +18,7 @@ pub(super) enum Section<'r> {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Headings {
+pub(crate) struct Headings {
     groups: HashMap<Name, String>,
     /// The title of the site of each device that has had no group.
     sites: HashMap<Name, String>,

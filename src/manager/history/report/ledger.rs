@@ -22,7 +22,7 @@ use crate::model::wording::POWER_CUT_OR_REBOOT;
 
 /// Minimum length of a gap that text and HTML reports mention. Shorter gaps still count in the
 /// totals, and are listed in JSON.
-pub(super) const LISTED_MIN_MS: u64 = 1_000;
+pub(crate) const LISTED_MIN_MS: u64 = 1_000;
 
 words! {
     /// The reason why a target's state is unknown.
@@ -48,7 +48,7 @@ words! {
 
 impl UnobservedCause {
     /// Describes the cause in words that a customer understands too.
-    pub(super) fn description(self) -> &'static str {
+    pub(crate) fn description(self) -> &'static str {
         match self {
             UnobservedCause::Line => "internet or local network down",
             UnobservedCause::Host => POWER_CUT_OR_REBOOT,
@@ -73,7 +73,7 @@ pub(super) enum TimeUse {
 }
 
 /// A possible reason why a target's state was unknown, with the periods to which it applies.
-pub(super) struct Explanation {
+pub(crate) struct Explanation {
     pub cause: UnobservedCause,
     pub periods: Spans,
     /// The state that the target must have been in for this explanation to apply. If `None`, it
@@ -106,7 +106,7 @@ impl TimeTotals {
 /// A target's history, divided into periods of uptime, downtime, excluded time and unobserved time.
 /// The periods are sorted and don't overlap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Ledger(Vec<(Span, TimeUse)>);
+pub(crate) struct Ledger(Vec<(Span, TimeUse)>);
 
 impl Ledger {
     /// Divides the time during which a target existed into uptime, downtime, excluded time and

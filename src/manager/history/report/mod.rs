@@ -11,25 +11,17 @@
 //!
 //! `build` computes one [`Report`], and every format is rendered from that value.
 
-mod account;
+pub(crate) mod account;
 mod comments;
-mod csv;
 mod customer;
-mod finality;
-mod goal;
-mod headings;
-mod hours;
-mod html;
-mod json;
-mod ledger;
-mod line_findings;
-mod lists;
-mod part;
+pub(crate) mod finality;
+pub(crate) mod goal;
+pub(crate) mod headings;
+pub(crate) mod ledger;
+pub(crate) mod part;
 pub(super) mod provider;
 mod request;
 mod subject;
-mod text;
-mod wording;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::Path;
@@ -41,19 +33,18 @@ use self::finality::Revision;
 use self::ledger::{Ledger, TimeTotals};
 use self::part::TargetPart;
 use crate::base::error::Result;
+use crate::fleet::{Catalogue, CatalogueTarget, Fleet, Selection, former_name};
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::history::line_stats::LineSamples;
 use crate::manager::history::scope::{Scope, agents_of_selection};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::uptime::Uptime;
 use crate::manager::history::window::{HistoryWindow, Outage};
-use crate::model::config::{Catalogue, CatalogueTarget, Fleet, Selection, former_name};
 use crate::model::maintenance::Span;
 use crate::model::stats::{Ratio, Spans};
 use crate::model::{Certificate, Goal, Name, Wall};
 
 pub use super::statistics::ProbeCounts;
-pub(crate) use html::STYLE;
 pub(crate) use provider::site_history;
 pub(crate) use request::{Format, ReportRequest, UnobservedRule};
 pub(crate) use subject::Subject;
@@ -68,7 +59,7 @@ type Replayed = HistoryWindow<ProbeCounts>;
 
 /// Who reads a report.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum Audience {
+pub(crate) enum Audience {
     #[default]
     Operator,
     Customer,
@@ -97,7 +88,7 @@ pub struct ReportStats {
 
 impl ReportStats {
     /// Returns the share of the up, down and unobserved time in which the state was known.
-    fn observed(&self) -> Ratio {
+    pub(crate) fn observed(&self) -> Ratio {
         Ratio(self.uptime.known_ms, self.scheduled_ms)
     }
 
@@ -122,13 +113,13 @@ pub struct TargetReport {
     pub(crate) removed: bool,
     /// Whether it was removed within [`SHORT_LIFE`] of being added. A removal after the report's
     /// period doesn't count, because it would change a final report.
-    is_short_lived: bool,
+    pub(crate) is_short_lived: bool,
     /// The periods within the report's window in which the target existed and belonged to the
     /// selected groups.
     pub(crate) existed: Spans,
     /// The time in which the target existed, divided into uptime, downtime, excluded time and
     /// unobserved time.
-    ledger: Ledger,
+    pub(crate) ledger: Ledger,
     /// The group that the target last belonged to during the report's period.
     pub group: Option<Name>,
     pub tags: Vec<Name>,
@@ -144,20 +135,20 @@ pub struct TargetReport {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Report {
     pub(crate) request: ReportRequest,
-    audience: Audience,
+    pub(crate) audience: Audience,
     /// The lines that introduce the sender, unless the report is for the operator.
-    sender: Vec<String>,
+    pub(crate) sender: Vec<String>,
     pub since: Wall,
     pub until: Wall,
     /// The targets in fleet file order, followed by the removed ones.
     pub targets: Vec<TargetReport>,
     /// The text that people read instead of a name, for the targets that have a title.
-    titles: HashMap<Name, String>,
-    headings: headings::Headings,
+    pub(crate) titles: HashMap<Name, String>,
+    pub(crate) headings: headings::Headings,
     /// Totals per group, sorted by name.
     pub groups: Vec<(Name, ReportStats)>,
     /// The goal that counts for the period, for the groups that have one and are selected whole.
-    group_goals: BTreeMap<Name, Goal>,
+    pub(crate) group_goals: BTreeMap<Name, Goal>,
     /// Totals per tag, sorted by name.
     pub tags: Vec<(Name, ReportStats)>,
     /// The outages, newest first.
@@ -165,26 +156,26 @@ pub struct Report {
     /// The availability and the outages of each agent's site.
     pub(crate) sites: Vec<SiteReport>,
     /// The measurements of the provider's line. Other reports have none.
-    samples: LineSamples,
+    pub(crate) samples: LineSamples,
     /// The agents for which some records in the report's period have been deleted. Each is paired
     /// with the time of its oldest remaining record.
     pub deleted: Vec<(Name, Wall)>,
     /// Whether any agent, even a hidden one, has neither records nor an archive for a part of the period.
-    has_deleted_time: bool,
+    pub(crate) has_deleted_time: bool,
     /// Whether the period is too short for the hourly figures that remain of it.
-    is_approximate: bool,
+    pub(crate) is_approximate: bool,
     /// The failures that only some of a target's agents saw, oldest first.
-    partial_outages: Vec<PartialOutage>,
+    pub(crate) partial_outages: Vec<PartialOutage>,
     /// The occurrences of maintenance windows, oldest first.
-    maintenance: Vec<MaintenanceEntry>,
+    pub(crate) maintenance: Vec<MaintenanceEntry>,
     /// The edits that changed the period after its end, oldest first.
-    revisions: Vec<Revision>,
+    pub(crate) revisions: Vec<Revision>,
     /// Whether the period ended under 0.3.0 or earlier. Its CSV then keeps the rows of that release,
     /// because spreadsheets may already have been built on them.
-    predates_upgrade: bool,
+    pub(crate) predates_upgrade: bool,
     /// The agents that may still deliver results, sorted by name. Agents that are hidden from the
     /// report's reader are omitted.
-    pending: Vec<PendingAgent>,
+    pub(crate) pending: Vec<PendingAgent>,
     /// Whether any agent, even a hidden one, may still deliver results.
     is_pending: bool,
     /// The time up to which an agent that is up to date has delivered, and whether any is behind that.
@@ -287,7 +278,7 @@ impl Report {
 
     /// Returns the uptime in `stats`. Unobserved time is either ignored or counted as downtime, as
     /// the request specifies.
-    fn uptime_of(&self, stats: &ReportStats) -> Ratio {
+    pub(crate) fn uptime_of(&self, stats: &ReportStats) -> Ratio {
         let Ratio(up_ms, observed_ms) = stats.uptime.share();
         match self.request.unobserved {
             UnobservedRule::Ignore => Ratio(up_ms, observed_ms),
@@ -307,6 +298,13 @@ impl Report {
         let rows = self.targets.iter().flat_map(|target| &target.agents);
         rows.filter(|(agent, _)| agent == site).map(|(_, stats)| stats.counted.loss).sum()
     }
+}
+
+/// Returns the lines that name the sender: the title and the note of the operator's status page.
+fn sender_lines(fleet: &Fleet) -> Vec<String> {
+    let from = fleet.page.title.as_ref().map(|sender| format!("From {sender}"));
+    let note = Some(fleet.page.note.clone()).filter(|note| !note.is_empty());
+    from.into_iter().chain(note).collect()
 }
 
 /// Returns the outages in `since..until`, newest first.

@@ -9,15 +9,14 @@ use std::time::Duration;
 use super::account::{PendingAgent, dropped_records};
 use super::finality::due_until;
 use super::ledger::LISTED_MIN_MS;
-use super::wording::sender_lines;
-use super::{Audience, Replayed, Report, ReportRequest};
+use super::{Audience, Replayed, Report, ReportRequest, sender_lines};
 use crate::base::error::Result;
+use crate::fleet::{Fleet, Selection};
 use crate::manager::evaluate::site::SiteContext;
 use crate::manager::history::scope::{Scope, agents_of_site};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::uptime::Uptime;
 use crate::model::Name;
-use crate::model::config::{Fleet, Selection};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 
@@ -65,7 +64,7 @@ pub(crate) fn build(
 
 impl Report {
     /// Returns the uptime and the outages of `site`. For its provider, they are those of the line alone.
-    pub(super) fn site_uptime(&self, site: &SiteReport) -> Uptime {
+    pub(crate) fn site_uptime(&self, site: &SiteReport) -> Uptime {
         if self.is_for_provider() { site.line_uptime() } else { site.uptime_counting(|_| true) }
     }
 }

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use super::{Audience, Report};
-use crate::base::html::Html;
 use crate::base::keyword::words;
 use crate::base::time_zone::{Month, Zone};
-use crate::model::config::{Catalogue, Fleet, Selection};
+use crate::fleet::{Catalogue, Fleet, Selection};
 use crate::model::line::LineQuality;
 use crate::model::maintenance::{GROUP, Pattern, Span, any_matches};
 use crate::model::{Name, Wall};
@@ -186,17 +185,5 @@ impl Report {
     /// Returns whether the report is on one site, and has no targets.
     pub(crate) fn is_for_provider(&self) -> bool {
         self.audience == Audience::Provider
-    }
-
-    /// Formats the report in the given `format`. The CSV format has one row per target, or per
-    /// incident of the provider's site.
-    pub(crate) fn render(&self, format: Format) -> String {
-        match format {
-            Format::Text => self.text(),
-            Format::Json => self.json(),
-            Format::Csv if self.is_for_provider() => self.outages_csv(),
-            Format::Csv => self.targets_csv(),
-            Format::Html => self.html(Html::default()),
-        }
     }
 }

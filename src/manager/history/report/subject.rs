@@ -7,9 +7,10 @@ use std::sync::Arc;
 use super::customer::customer_selection;
 use super::{Format, Report, ReportRequest, build, provider};
 use crate::base::error::{Error, Result};
+use crate::config::unknown_name_message;
+use crate::fleet::{Fleet, Selection};
 use crate::manager::silences::{resolve_patterns, select_past};
 use crate::model::Name;
-use crate::model::config::{Fleet, Selection, unknown_name_message};
 use crate::model::line::LineQuality;
 use crate::model::maintenance::{AGENT, Pattern};
 

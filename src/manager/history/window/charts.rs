@@ -2,9 +2,9 @@
 
 use super::HistoryWindow;
 use super::older_formats::days::Days;
+use crate::fleet::Selection;
 use crate::manager::history::uptime::Uptime;
 use crate::manager::store::archive::{DAY_MS, Day};
-use crate::model::config::Selection;
 use crate::model::maintenance::Span;
 use crate::model::stats::charts::{Charts, Probes, Series};
 use crate::model::{Name, Wall};

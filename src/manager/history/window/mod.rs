@@ -30,6 +30,7 @@ use super::uptime::{DownSpan, Uptime};
 use crate::base::error::Result;
 use crate::base::json::Object;
 use crate::base::sort::CompactSort;
+use crate::fleet::{AgentNames, Catalogue, CatalogueTarget, Fleet, Matcher, Selection};
 use crate::manager::board::is_in_lan;
 use crate::manager::evaluate::behind_line::NetworkFaults;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, combine_rows};
@@ -43,7 +44,6 @@ use crate::manager::evaluate::timeline::{self, StateChange, Timeline, periods_in
 use crate::manager::store::agent_state::history_dir;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::tail::RunId;
-use crate::model::config::{AgentNames, Catalogue, CatalogueTarget, Fleet, Matcher, Selection};
 use crate::model::heartbeat::JobRun;
 use crate::model::line::Hop;
 use crate::model::maintenance::Span;

@@ -8,7 +8,7 @@
 //! clock was wrong, such as between the end of the pause and the step. It moves if it is new.
 
 use super::{diff_ms, is_near, signed};
-use crate::manager::clock_step::{ClockAge, ClockStep, TRUSTED_AFTER, Times};
+use crate::manager::evaluate::clock_step::{ClockAge, ClockStep, TRUSTED_AFTER, Times};
 use crate::manager::store::agent_state::{AgentState, ClockSetting};
 use crate::model::{Epoch, Wall, millis};
 use crate::sys::clock::steady::NEVER_SET;

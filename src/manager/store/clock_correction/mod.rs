@@ -33,12 +33,12 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 
 use crate::base::error::Result;
+use crate::link::protocol::{EpochRange, Fork, HostUptime};
 use crate::manager::board::MAX_CLOCK_SKEW_MS;
-use crate::manager::clock_step::ClockAge;
+use crate::manager::evaluate::clock_step::ClockAge;
 use crate::manager::store::agent_state::{self, AgentState, ClockSetting};
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Id, Name, Wall};
-use crate::net::link::protocol::{EpochRange, Fork, HostUptime};
 use crate::sys::clock::steady::NEVER_SET;
 use crate::sys::files::{self, Stamp};
 

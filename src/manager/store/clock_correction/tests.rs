@@ -1,7 +1,7 @@
 //! Simulates an agent's host, and compares the corrected timestamps with the true times.
 
 use super::*;
-use crate::manager::clock_step::ClockStep;
+use crate::manager::evaluate::clock_step::ClockStep;
 use crate::manager::store::replay::tests::made::result;
 
 const ID: Id = Id(7);
@@ -907,7 +907,7 @@ fn a_run_that_arrives_late_stays_with_its_boot() {
     // The agent no longer lists runs 1 and 2. A snapshot can bring back a boot as the current one.
     for (listed, expected) in [([9, 3], [1, 9, 2, 3]), ([3, 9], [1, 2, 3, 9])] {
         let range =
-            |run| crate::net::link::protocol::EpochRange { epoch: Epoch(run), first: 1, last: 2 };
+            |run| crate::link::protocol::EpochRange { epoch: Epoch(run), first: 1, last: 2 };
         let mut state =
             AgentState { announced_epochs: listed.map(range).into(), ..AgentState::default() };
         for (run, boot) in [(1, "a"), (2, "b"), (3, "c"), (9, "a")] {

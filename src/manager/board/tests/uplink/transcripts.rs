@@ -20,15 +20,14 @@ use std::time::Duration;
 use super::*;
 use crate::base::json::{self, Field};
 use crate::base::units::Family;
+use crate::fleet::edit::{Selector, Setting};
 use crate::manager::alerts::receiver::{Receiver, ReceiverState};
 use crate::manager::evaluate::site::LineState;
 use crate::model::alert::Notification;
-use crate::model::config::edit::{Selector, Setting};
 use crate::model::line::{LineAddresses, LineEvidence, LineQuality, LineStatus, LossPlace};
 use crate::model::stats::Spans;
 use crate::model::symptom::{Grade, LineCondition, Symptom, SymptomRecord};
-use crate::model::wording::Status;
-use crate::model::wording::assert_plain;
+use crate::model::wording::{Status, assert_plain};
 use crate::model::{
     Certificate, Doubt, Failure, FailureKind, PathEvidence, PathFault, PathState, Router,
     RouterState, Tls,

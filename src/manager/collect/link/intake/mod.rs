@@ -17,13 +17,13 @@ use super::{BACKLOG_SYNC_INTERVAL, Contact, Inner, Link, NEVER, SYNC_INTERVAL, l
 use crate::base::error::{Error, Result};
 use crate::base::text::truncate;
 use crate::base::units::{format_count, micros};
+use crate::config::Capabilities;
+use crate::link::channel::ChannelReader;
+use crate::link::protocol::{EpochRange, Message, Status};
 use crate::manager::store::clock_correction::Clocks;
-use crate::model::config::Capabilities;
 use crate::model::line::LineAddresses;
 use crate::model::record::{self, Record};
 use crate::model::{Epoch, Id, Mono, NameInterner, Revision, TEXT_LEN_MAX, Wall};
-use crate::net::link::channel::ChannelReader;
-use crate::net::link::protocol::{EpochRange, Message, Status};
 use crate::sys::clock;
 
 /// Maximum number of keepalives and replies that an agent may send within [`RATE_WINDOW`]. The

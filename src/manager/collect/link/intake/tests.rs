@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use super::*;
+use crate::link::protocol::{Cursor, EPOCHS_MAX, EpochRange, Fork, Hello, Role};
 use crate::manager::collect::link::store::resume::UNLISTED_MAX;
 use crate::manager::command::audit::{self, AgentAudit};
 use crate::manager::simulated::{SimLink, SimManager};
@@ -14,7 +15,6 @@ use crate::model::key::{Key, Rights};
 use crate::model::line::LineStatus;
 use crate::model::record::{self, Body, SEQ_MAX, SeqSpan};
 use crate::model::{ContentHash, Failure, FailureKind, Id, Phases, Sample};
-use crate::net::link::protocol::{Cursor, EPOCHS_MAX, EpochRange, Fork, Hello, Role};
 use crate::sys::clock::simulated as time;
 use crate::sys::files::{self, simulated as disk};
 use crate::sys::journal::list_segments;

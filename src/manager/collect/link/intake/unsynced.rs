@@ -5,8 +5,8 @@
 
 use std::collections::VecDeque;
 
+use crate::link::protocol::flow_control::LATE_ACK;
 use crate::model::Mono;
-use crate::net::link::protocol::flow_control::LATE_ACK;
 
 /// Number of bytes that triggers an early fsync. It must stay below the agent's send window, which
 /// shrinks to 12 KiB when acknowledgements are late.

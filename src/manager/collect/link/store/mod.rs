@@ -14,11 +14,11 @@ use std::time::Duration;
 use super::{Link, lock};
 use crate::base::error::{Context, Error, Result};
 
+use crate::link::protocol::{EpochRange, Message, Status};
 use crate::manager::shared::HistorySlot;
 use crate::manager::store::history::History;
 use crate::model::record::Record;
 use crate::model::{Epoch, Id, Mono};
-use crate::net::link::protocol::{EpochRange, Message, Status};
 use crate::sys::journal::SyncJob;
 use crate::sys::{clock, files};
 

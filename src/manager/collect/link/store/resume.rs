@@ -5,10 +5,10 @@ use std::collections::HashMap;
 
 use super::{Store, lock};
 use crate::base::error::Result;
+use crate::link::protocol::{self, Cursor, EpochRange, Fork, Message, Status};
 use crate::manager::store::history::History;
 use crate::model::Epoch;
 use crate::model::record::GapReason;
-use crate::net::link::protocol::{self, Cursor, EpochRange, Fork, Message, Status};
 use crate::sys::journal::SyncTrust;
 
 /// Maximum number of runs to keep tracking per agent in addition to those listed in its latest

@@ -1,8 +1,8 @@
 //! Tests adding a list to a fleet that has some of its targets, and the keys of JSON lists.
 
+use crate::fleet::edit::{Section, Setting};
+use crate::fleet::{Fleet, KeyRule, parse_fleet};
 use crate::manager::command::add::{EXAMPLE, add_list, add_typed};
-use crate::model::config::edit::{Section, Setting};
-use crate::model::config::{Fleet, KeyRule, parse_fleet};
 
 fn fleet_of(targets: &str) -> Fleet {
     let text = format!(r#"{{"targets": [{targets}]}}"#);

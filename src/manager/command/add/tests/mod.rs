@@ -8,7 +8,8 @@ use std::io::{self, Read};
 
 use super::list::{add_list, read_list};
 use super::{add_rows, parse_typed_targets};
-use crate::model::config::{FLEET_BYTES_MAX, Fleet, KeyRule, parse_service_list};
+use crate::config::FLEET_BYTES_MAX;
+use crate::fleet::{Fleet, KeyRule, parse_service_list};
 
 /// Adds a list to a fleet, and returns the new targets followed by the skipped rows.
 fn added(fleet: &mut Fleet, list: &str) -> String {
@@ -167,8 +168,8 @@ fn hints_fit_the_place_and_the_check() {
         ("a=mqtts://h", "only connects", false),
         ("a=wss://h", "certificate", true),
     ] {
-        let mut fleet = crate::model::config::parse_fleet(text, KeyRule::Waived).unwrap();
-        let mut placements = crate::model::config::Placements::default();
+        let mut fleet = crate::fleet::parse_fleet(text, KeyRule::Waived).unwrap();
+        let mut placements = crate::fleet::Placements::default();
         placements.locate(&fleet, Some(&["192.168.1.0/24".parse().unwrap()]), &|_| None);
         let mut outcome = super::add_typed(&mut fleet, &[target.to_string()], None).unwrap();
         outcome.describe_new_targets(&fleet, &placements);
@@ -179,7 +180,7 @@ fn hints_fit_the_place_and_the_check() {
 #[test]
 fn sites_may_have_devices_with_one_name_and_address() {
     let text = r#"{"agents":[{"name":"pi","dials_in":true}],"groups":[{"name":"c3","agents":["pi"]},{"name":"c7","agents":["pi"]}]}"#;
-    let mut fleet = crate::model::config::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+    let mut fleet = crate::fleet::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
     let by_group = "probed by pi, because its group";
     let everywhere = "\nc8-nas: probed by pi, because it is not limited to certain agents\n\
          to probe only from c3, use --group c3 (other sites: c7), or run: tcpmon-manager set c8-nas group=c3\n\
@@ -294,8 +295,7 @@ fn surprising_names_schemes_and_groups_come_with_a_next_step() {
         ("nas 10.0.0.7:445", "shop", "tcpmon-manager invite NAME --group shop"),
         ("[::1]:25", "", "0 added, 1 already present"),
     ] {
-        let mut fleet =
-            crate::model::config::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        let mut fleet = crate::fleet::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
         let mut rows = parse_service_list(list);
         rows[0].group = group.parse().ok();
         let outcome = add_rows(&mut fleet, &rows).to_string();
@@ -367,7 +367,7 @@ fn a_pinged_host_wins_over_an_unused_url_field() {
 fn imported(list: &str, group: Option<&str>) -> Result<(String, String), String> {
     let text = r#"{"groups":[{"name":"bakery","title":"Bäckerei am Markt"},{"name":"dental-office"}],
         "targets":["old 10.9.9.9:443"]}"#;
-    let mut fleet = crate::model::config::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+    let mut fleet = crate::fleet::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
     let group = group.map(|group| group.parse().unwrap());
     let outcome = add_list(&mut fleet, list, group.as_ref()).map_err(|error| error.to_string())?;
     let again = add_list(&mut fleet, list, group.as_ref()).unwrap();
@@ -377,7 +377,7 @@ fn imported(list: &str, group: Option<&str>) -> Result<(String, String), String>
     for target in &fleet.targets[1..] {
         let mut words = vec![target.name.to_string(), target.full_address().to_string()];
         words.extend(target.group.as_ref().map(|group| format!("in {group}")));
-        let line = crate::model::config::settings(target);
+        let line = crate::config::settings(target);
         let checks = line
             .into_iter()
             .filter(|[key, value, _]| matches!(key.as_str(), "tls" | "script") && value != "-");
@@ -445,7 +445,7 @@ fn an_ssh_configuration_gives_its_named_hosts() {
 #[test]
 fn numbered_and_lettered_groups_are_no_typos() {
     let groups = br#"{"groups": [{"name": "shop-a"}]}"#;
-    let fleet = crate::model::config::parse_fleet(groups, KeyRule::Waived).unwrap();
+    let fleet = crate::fleet::parse_fleet(groups, KeyRule::Waived).unwrap();
     for (group, is_typo) in
         [("shop-b", false), ("shop-2", false), ("shpo-a", true), ("shop_a", true)]
     {
@@ -470,7 +470,7 @@ fn a_list_adds_no_twins_once_its_groups_exist() {
         let mut fleet = Fleet::default();
         add_list(&mut fleet, &format!("Site,Name,Address\n{first}"), None).unwrap();
         let groups = br#"{"groups": [{"name": "a"}, {"name": "b"}]}"#;
-        fleet.groups = crate::model::config::parse_fleet(groups, KeyRule::Waived).unwrap().groups;
+        fleet.groups = crate::fleet::parse_fleet(groups, KeyRule::Waived).unwrap().groups;
 
         let list = format!("Site,Name,Address\n{second}");
         let outcome = add_list(&mut fleet, &list, group.as_ref()).unwrap();
@@ -1100,7 +1100,7 @@ fn only_a_column_of_names_or_services_becomes_a_name() {
         assert_eq!(found.join(" "), names, "{list}");
         assert!(!(output + &fleet.to_json()).contains("hunter2"), "{list}");
     }
-    let line: crate::model::config::FleetTarget = "10.0.0.7,445,nas".parse().unwrap();
+    let line: crate::fleet::FleetTarget = "10.0.0.7,445,nas".parse().unwrap();
     assert_eq!(line.name.as_str(), "nas");
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::add_list;
 use crate::base::json;
-use crate::model::config::{Fleet, FleetTarget, KeyRule, parse_fleet};
+use crate::fleet::{Fleet, FleetTarget, KeyRule, parse_fleet};
 
 const RECORDED: &str = include_str!("../../../../../tests/data/compat/lists.txt");
 

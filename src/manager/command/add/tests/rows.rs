@@ -1,8 +1,8 @@
 //! Tests that each row of a list is decided on its own.
 
 use super::{add_list, imported};
+use crate::fleet::{Fleet, FleetTarget, KeyRule, parse_fleet};
 use crate::manager::command::add::{add_typed, dry_run};
-use crate::model::config::{Fleet, FleetTarget, KeyRule, parse_fleet};
 use crate::sys::clock::simulated::SeededRng;
 
 const TABLE: &str = "| Device | IP |\n|---|---|\n| nas | 10.0.0.7 |\n\n";

@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 
+use crate::fleet::edit::Section;
+use crate::fleet::{Contact, KeyRule};
 use crate::manager::board::LinkState;
 use crate::manager::command::control_client::FREE_AGENT;
 use crate::manager::command::list_file::List;
@@ -17,8 +19,6 @@ use crate::manager::command::{chosen_file, status};
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;
-use crate::model::config::edit::Section;
-use crate::model::config::{Contact, KeyRule};
 use crate::sys::cli;
 use crate::sys::terminal::lines;
 

@@ -1,10 +1,10 @@
 //! Tests which days and records the reader takes from one history.
 
 use super::*;
+use crate::fleet::{KeyRule, parse_fleet};
 use crate::manager::history::window::HistoryWindow;
 use crate::manager::store::tail::Positions;
 use crate::model::Epoch;
-use crate::model::config::{KeyRule, parse_fleet};
 use crate::model::stats::Spans;
 
 /// Returns the time of the records of `cellar` that the reader passes on for `scope`.

@@ -1,8 +1,8 @@
 //! Tests what retention takes from the records and the archive.
 
 use super::*;
+use crate::fleet::{KeyRule, parse_fleet};
 use crate::manager::command::export;
-use crate::model::config::{KeyRule, parse_fleet};
 use crate::model::line::LineEvidence;
 use crate::model::{Epoch, Failure, FailureKind};
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::units::format_utc;
+use crate::fleet::{Fleet, KeyRule, parse_fleet};
 use crate::manager::store::replay::tests::made::{self, name};
-use crate::model::config::{Fleet, KeyRule, parse_fleet};
 use crate::model::line::{LineAddresses, LineEvidence, LineLatency, LineQuality};
 use crate::model::maintenance::Span;
 use crate::model::record::Body;

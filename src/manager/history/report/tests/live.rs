@@ -2,10 +2,10 @@
 //! some of them for the live view. In the end, both must list the same outages.
 
 use super::*;
+use crate::link::protocol::TargetNow;
 use crate::manager::board::{Board, Condition, LinkState};
 use crate::manager::silences::Muted;
 use crate::model::record::{Body, Record};
-use crate::net::link::protocol::TargetNow;
 
 /// Seconds that are simulated. The report covers all of them.
 const LONG: u64 = 3_600;

@@ -17,12 +17,12 @@ use std::time::Duration;
 
 use super::*;
 use crate::base::units::timestamp;
+use crate::fleet::{FleetTarget, KeyRule, parse_fleet};
 use crate::manager::store::agent_state::ClockSetting;
 use crate::manager::store::history::History;
 use crate::manager::store::replay::tests::made::{
     self, NOW, ONE_SEGMENT, Writing, ago, began, called, ended, epoch, goes_on, result, save, start,
 };
-use crate::model::config::{FleetTarget, KeyRule, parse_fleet};
 use crate::model::maintenance::{Maintenance, Span};
 use crate::model::record::Body;
 use crate::model::{DownWhen, Epoch, Id, Tls, Want};
@@ -290,8 +290,7 @@ fn a_report_lists_what_only_one_place_saw() {
     probe(&mut far, 900, 200, false);
     probe(&mut far, 200, 0, true);
     let mut fleet = fleet();
-    let far =
-        crate::model::config::FleetAgent { name: made::name("far"), ..fleet.agents[0].clone() };
+    let far = crate::fleet::FleetAgent { name: made::name("far"), ..fleet.agents[0].clone() };
     fleet.agents.push(far);
     let text = all(run(data.path(), &fleet, SINCE, NOW).unwrap());
     let expected = "\

@@ -4,6 +4,7 @@ use std::mem::take;
 
 use super::{AgentReplay, CHANGES_PER_CAUSE, HistoricalRow};
 use crate::base::sort::CompactSort;
+use crate::fleet::CatalogueTarget;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::row::RowTimeline;
 use crate::manager::evaluate::timeline::keep_latest;
@@ -12,7 +13,6 @@ use crate::manager::history::archive::figures::Figures;
 use crate::manager::history::archive::row::{CheckIn, DayRow, PackedChanges};
 use crate::manager::history::scope::Scope;
 use crate::manager::history::statistics::Statistics;
-use crate::model::config::CatalogueTarget;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{ByName, Failure, Wall};

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use crate::base::sort::CompactSort;
+use crate::fleet::{CatalogueTarget, Matcher, Selection};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::own_address::OwnAddress;
 use crate::manager::evaluate::record_router::RecordRouter;
@@ -23,7 +24,6 @@ use crate::manager::history::scope::{Scope, ScopeTarget};
 use crate::manager::history::statistics::ProbeCounts;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::matching::HistoryMatcher;
-use crate::model::config::{CatalogueTarget, Matcher, Selection};
 use crate::model::heartbeat::JobRun;
 use crate::model::line::{LineAddresses, LineEvidence};
 use crate::model::maintenance::Span;

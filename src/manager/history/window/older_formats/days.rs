@@ -11,12 +11,12 @@ use super::first_copied_day;
 use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::base::sort::CompactSort;
+use crate::fleet::{Catalogue, CatalogueTarget, TargetId};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::timeline::{
     StateChange, keep_latest, merge_old_slow_periods, overlay, restrict,
 };
 use crate::manager::store::archive::Day;
-use crate::model::config::{Catalogue, CatalogueTarget, TargetId};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::stats::charts::Probes;
@@ -314,7 +314,7 @@ fn encode_days(days: &Days) -> String {
 mod tests {
     use super::*;
     use crate::base::json::Field;
-    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::fleet::{KeyRule, parse_fleet};
 
     const TODAY: u64 = 20_000;
 

@@ -1,0 +1,366 @@
+//! The keys that people try, and what they usually mean by them.
+//!
+//! An entry's kind is recognised by a *mark*, a key that only such entries can have. That works even
+//! if the entry is invalid.
+//!
+//! A remedy has no example value, because whoever pastes it would lose their own.
+
+use super::{MUTING_STEMS, did_you_mean};
+use crate::base::json::{Kind, Value};
+use crate::base::text::closest_match;
+use crate::config::synonyms::{self, find_written};
+use crate::model::http::compact_json;
+
+/// Rows of stems, as [`Words::has_any`] takes them, and their result. The first match counts.
+type Table = &'static [(&'static [&'static str], &'static str)];
+
+/// Keys that people try for the list of targets.
+pub(crate) const TARGETS_GUESSES: [&str; 7] =
+    ["monitors", "checks", "endpoints", "probes", "devices", "websites", "urls"];
+/// Parts of the keys that people try for the receivers of alerts.
+const RECEIVER_STEMS: [&str; 11] = [
+    "alert", "alarm", "notif", "receiver", "webhook", "mail", "smtp", "ntfy", "slack", "discord",
+    "telegram",
+];
+const MUTING: &str = r#"to send no alerts, write "alerts": false"#;
+const QUIET: &str = r#"give a receiver "quiet": "HH:MM-HH:MM""#;
+
+/// Whole keys for which the most similar key would be bad advice, each after the mark of its entry.
+const WHOLE_KEYS: &[(&str, &[&str], &str)] = &[
+    ("hosts", &["port", "ports"], r#"give each target its own "host" and "port""#),
+    ("hosts", &TARGETS_GUESSES, r#"did you mean "targets"?"#),
+    ("webhook", &["url"], r#"did you mean "webhook"?"#),
+    ("key_file", &["key"], r#"did you mean "key_file"?"#),
+    ("paused", &["alert"], MUTING),
+    ("paused", &["disabled"], r#"did you mean "paused"?"#),
+    ("paused", &["active"], r#"did you mean "enabled"?"#),
+    ("paused", &["id"], r#"write it as the "name", or as a "comment""#),
+    ("paused", &["label"], r#"did you mean "name"?"#),
+    ("want", &["server", "hostname"], r#"did you mean "host"?"#),
+    ("want", &["endpoint", "target", "uri"], r#"did you mean "address"?"#),
+    ("want", &["ports", "services"], r#"write one target for each "port""#),
+    ("want", &["check", "kind", "preset", "proto", "scheme"], r#"did you mean "type"?"#),
+    ("want", &["ping", "icmp"], r#"write "address": "ping://HOST""#),
+    ("want", &["http", "https"], r#"write a URL as the "address""#),
+    ("want", &["ssl", "secure"], r#"did you mean "tls"?"#),
+    ("want", &["every", "frequency", "period"], r#"did you mean "interval"?"#),
+    ("status", &["match"], r#"did you mean "body"?"#),
+];
+
+/// The tables of remedies, each after the mark of the entries that it applies to.
+const TABLES: [(&str, Table); 10] = [
+    ("hosts", FLEET),
+    ("hosts", LISTENING),
+    ("hide", LISTENING),
+    ("grace", HEARTBEAT),
+    ("down_when", SETTINGS),
+    ("want", CONNECTION),
+    ("paused", ANY_TARGET),
+    ("status", &[(&["regex"], r#"write plain text as "body" or "body_absent""#)]),
+    ("webhook", RECEIVER),
+    ("weekly", WINDOW),
+];
+
+const SECTIONS: Table = &[
+    (&["setting", "global", "option"], "defaults"),
+    (&["page", "statuspage", "dashboard"], "page"),
+    (&["maint", "downtime"], "maintenance"),
+];
+
+const FLEET: Table = &[
+    (&["timezone", "time_zone", "tz_"], r#"did you mean "zone"?"#),
+    (&["title", "name_"], r#"write "page": { "title": "TEXT" }"#),
+    (&["quiet"], QUIET),
+];
+
+const LISTENING: Table = &[(
+    &["port_", "listen", "bind", "host_", "address", "enable"],
+    "start the manager with --http HOST:PORT",
+)];
+
+/// What both a probed target and `defaults` can set.
+const SETTINGS: Table = &[
+    (&["expir", "days"], r#"write the days as "cert_days""#),
+    (
+        &[
+            "latency",
+            "slow",
+            "rtt",
+            "response_time_",
+            "response_ms",
+            "max_time_",
+            "max_ms",
+            "warn_ms",
+            "threshold_ms",
+            "degraded",
+        ],
+        r#"write the time and its unit as "slow""#,
+    ),
+    (&["loss"], r#"write the percentage as "loss""#),
+    (
+        &["retry_delay", "retry_interval", "retry_wait"],
+        r#"write the time and its unit as "retry_interval""#,
+    ),
+    (&["retry", "attempts"], r#"write the number as "retries""#),
+    (
+        &["recover", "successes", "success_threshold", "rise_", "up_after"],
+        r#"write the number as "up_after""#,
+    ),
+    (&["alert_delay", "outage"], r#"write the time and its unit as "outage_after""#),
+    (
+        &[
+            "failure",
+            "fails",
+            "fail_count",
+            "fail_threshold",
+            "after_",
+            "alert_threshold",
+            "consecutive",
+        ],
+        r#"write the number as "down_after""#,
+    ),
+    (&["priority", "severity", "critical"], r#"write "urgent": true or false"#),
+];
+
+const ANY_TARGET: Table = &[
+    (&["maint", "downtime", "window"], r#"list windows in "maintenance", at the top"#),
+    (&["depend", "parent", "requires", "behind"], r#"did you mean "depends_on"?"#),
+    (&["sla_", "slo_", "uptime"], r#"write the percentage as "goal""#),
+    (&["labels", "categor"], r#"did you mean "tags"?"#),
+    (&["display", "friendly"], r#"did you mean "title"?"#),
+    (&["note", "desc_"], r#"did you mean "comment"?"#),
+    (&["quiet_hours"], QUIET),
+    (&MUTING_STEMS, MUTING),
+];
+
+const CONNECTION: Table = &[
+    (&["sni_", "vhost"], r#"did you mean "server_name"?"#),
+    (&["starttls"], r#"write "tls": "starttls""#),
+    (
+        &["insecure", "verify", "self_signed", "cert", "ssl", "tls"],
+        r#"write "cert": "warn" to allow any, "trusted" to verify"#,
+    ),
+    (&["closed", "invert", "upside"], r#"write "want": "closed""#),
+    (&["ipv", "ip_version"], r#"write "family": "4" or "6""#),
+    (&["grace"], r#"that is for a job with a "heartbeat""#),
+];
+
+const WITHOUT_HTTP: Table = &[
+    (&["query", "record", "resolve"], r#"write "address": "dns://SERVER/NAME?type=TYPE""#),
+    (&["send"], r#"write "script": [ { "send": "TEXT" } ]"#),
+    (&["expect_", "banner"], r#"write "script": [ { "expect": "TEXT" } ]"#),
+    (&["user_", "username"], r#"a login needs HTTP, or a database's "script""#),
+];
+
+const DNS: Table = &[
+    (
+        &["expect", "answer", "result", "value", "contain", "match", "resolves"],
+        r#"did you mean "answer"?"#,
+    ),
+    (
+        &[
+            "query", "record", "type", "qtype", "rr", "domain", "name", "host", "lookup",
+            "resolve", "server",
+        ],
+        r#"write "address": "dns://SERVER/NAME?type=TYPE""#,
+    ),
+];
+
+const HEARTBEAT: Table = &[
+    (&["grace", "timeout", "late_", "toleran"], r#"write the time and its unit as "grace""#),
+    (
+        &["interval", "every", "period", "frequency", "max_age"],
+        r#"give the period once, as "heartbeat""#,
+    ),
+    (&["schedule", "zone", "timezone", "tz_"], r#"write only "cron" and its "zone""#),
+];
+
+const RECEIVER: Table = &[
+    (&["type", "kind", "service", "provider", "format"], r#"name a webhook's service as "body""#),
+    (&["pass"], r#"did you mean "password"?"#),
+    (
+        &["user", "login", "host", "server", "port", "tls", "ssl"],
+        r#"write "smtp": "smtps://USER@HOST:PORT""#,
+    ),
+    (&["email", "mail", "recipient"], r#"write it as "to", beside "smtp" and "from""#),
+    (&["url", "topic", "chat"], r#"put it into the URL in "webhook""#),
+    (&["event", "when", "on_"], r#"list the events as "on""#),
+    (&["command", "exec", "script"], r#"write "run": ["PROGRAM", "ARGUMENT"]"#),
+    (&["remind", "resend"], r#"write the time and its unit as "repeat""#),
+];
+
+const WINDOW: Table = &[(
+    &["start", "end", "until", "day", "daily", "time_", "schedule", "cron", "duration"],
+    r#"write "from" and "to", or "weekly": "DAY HH:MM-HH:MM""#,
+)];
+
+/// The options of an HTTP check.
+const HTTP_OPTIONS: Table = &[
+    (&["json_tests"], "json_tests"),
+    (&["request_body", "payload", "post_", "data_"], "request_body"),
+    (&["json"], "json"),
+    (&["path"], "path"),
+    (&["status", "expected_code", "expect_code", "http_code", "response_code"], "status"),
+    (
+        &[
+            "header",
+            "token",
+            "bearer",
+            "api_key",
+            "authorization",
+            "cookie",
+            "user_agent",
+            "content_type",
+        ],
+        "headers",
+    ),
+    (&["redirect"], "redirects"),
+    (&["password", "pass_"], "password"),
+    (&["user", "auth_", "authentication", "login", "credential"], "user"),
+    (&["method"], "method"),
+    (&["body", "expect", "keyword", "contain_", "contains", "content", "match", "text"], "body"),
+];
+
+/// The words of a key in lowercase, each between underscores.
+pub(super) struct Words(String);
+
+impl Words {
+    pub(super) fn of(key: &str) -> Words {
+        let mut words = String::from('_');
+        let mut follows_lowercase = false;
+        for char in key.chars() {
+            if follows_lowercase && char.is_uppercase() {
+                words.push('_');
+            }
+            words.push(if char.is_alphabetic() { char.to_ascii_lowercase() } else { '_' });
+            follows_lowercase = char.is_lowercase();
+        }
+        Words(words + "_")
+    }
+
+    /// Returns whether a word begins with one of `stems`. A stem that ends in `_` is a whole word.
+    pub(super) fn has_any(&self, stems: &[&str]) -> bool {
+        let mut rests = self.0.match_indices('_').map(|(at, _)| &self.0[at + 1..]);
+        rests.any(|rest| stems.iter().any(|stem| rest.starts_with(stem)))
+    }
+
+    fn look_up(&self, tables: &[Table]) -> Option<&'static str> {
+        let mut rows = tables.iter().copied().flatten();
+        rows.find(|(stems, _)| self.has_any(stems)).map(|(_, result)| *result)
+    }
+}
+
+/// Returns the option of an HTTP check that `key` seems to mean. Its `value` tells `"expect": 200`
+/// from a text.
+fn http_option(key: &str, value: Value<'_>) -> Option<&'static str> {
+    let words = Words::of(key);
+    if words.look_up(&[SETTINGS, CONNECTION, ANY_TARGET]).is_some() {
+        return None;
+    }
+    let is_negated = words.has_any(&["not_", "no_", "absent", "exclude", "forbid", "fail_if"]);
+    Some(match words.look_up(&[HTTP_OPTIONS])? {
+        "body" if is_negated => "body_absent",
+        "body" if value.u64().is_some() => "status",
+        option => option,
+    })
+}
+
+/// Returns whether a target with this member asks for more than its address would check. In an
+/// inventory, members such as `"status": "active"` and `"user"` don't.
+pub(crate) fn refines_check(key: &str, value: Value<'_>) -> bool {
+    let json = compact_json(value);
+    if matches!(key, "script" | "tls" | "ssl" | "cert" | "want") {
+        return !matches!(&*json, "null" | "false");
+    }
+    match http_option(key, value) {
+        None | Some("user" | "password") => false,
+        Some("status") => json.contains(|char: char| char.is_ascii_digit()),
+        Some("method") => matches!(
+            json.to_ascii_uppercase().trim_matches('"'),
+            "GET" | "HEAD" | "POST" | "PUT" | "PATCH" | "DELETE" | "OPTIONS"
+        ),
+        Some(_) => !matches!(&*json, "null" | "\"\""),
+    }
+}
+
+/// Returns whether `key` seems to say where alerts should go.
+pub(super) fn is_about_alerts(key: &str) -> bool {
+    let key = key.to_lowercase();
+    RECEIVER_STEMS.iter().any(|stem| key.contains(stem))
+}
+
+/// Returns the section that `key` seems to mean at the top of a file, unless it is a section's name.
+pub(crate) fn meant_section(key: &str) -> Option<&'static str> {
+    let sections =
+        ["targets", "agents", "defaults", "groups", "maintenance", "alerts", "export", "page"];
+    if sections.contains(&synonyms::canonical_key(key)) {
+        return None;
+    }
+    if TARGETS_GUESSES.contains(&key) {
+        return Some("targets");
+    }
+    closest_match(key, sections.into_iter())
+        .or_else(|| is_about_alerts(key).then_some("alerts"))
+        .or_else(|| Words::of(key).look_up(&[SECTIONS]))
+}
+
+/// Returns the remedy for a key whose meaning is clear, in an entry that can have the keys `names`.
+pub(super) fn exact_remedy(key: &str, names: &[&str]) -> Option<String> {
+    if key == "alerts" {
+        return Some("alerts=false can only be set on a target".to_string());
+    }
+    let row = WHOLE_KEYS.iter().find(|(mark, keys, _)| names.contains(mark) && keys.contains(&key));
+    row.map(|(.., remedy)| remedy.to_string())
+}
+
+/// Returns the remedy that the words in `key` suggest, in an `entry` that can have the keys `names`.
+pub(super) fn remedy_by_words(key: &str, entry: Value<'_>, names: &[&str]) -> Option<String> {
+    let words = Words::of(key);
+    let setting = words.look_up(&[SETTINGS]);
+    if names.contains(&"hosts") {
+        if let Some(setting) = setting {
+            return Some(format!("{setting} in \"defaults\""));
+        }
+        if let Some(section) = meant_section(key) {
+            return Some(did_you_mean(section));
+        }
+    }
+    if let Some(setting) = setting.filter(|_| names.contains(&"preset")) {
+        return Some(format!("{setting} outside \"script\""));
+    }
+
+    let mut tables = TABLES.iter().filter(|(mark, _)| names.contains(mark));
+    let remedy = tables.find_map(|(_, table)| words.look_up(&[table]));
+    remedy.map(str::to_string).or_else(|| check_remedy(key, entry, names))
+}
+
+/// Returns the remedy for a key that seems to say what a target or preset should send or expect.
+fn check_remedy(key: &str, entry: Value<'_>, names: &[&str]) -> Option<String> {
+    let words = Words::of(key);
+    let address = find_written(entry, "address").and_then(Value::str).unwrap_or_default();
+    let is_probed = names.contains(&"want");
+    if is_probed && address.starts_with("dns://") {
+        return words.look_up(&[DNS]).map(str::to_string);
+    }
+    let value = entry.get(key)?;
+    let option = http_option(key, value);
+    if names.contains(&"status") {
+        return option.map(|option| option_remedy(option, value));
+    }
+    let needs_http = option.map(|_| "that needs an http:// or https:// URL as the address");
+    words.look_up(&[WITHOUT_HTTP]).or(needs_http).filter(|_| is_probed).map(str::to_string)
+}
+
+/// Says how to write an `option` of an HTTP check, which has this `value` under another name.
+fn option_remedy(option: &str, value: Value<'_>) -> String {
+    let remedy = match option {
+        "headers" => r#"write "headers": { "NAME": "VALUE" }"#,
+        "redirects" => r#"write "redirects": "any" or "none""#,
+        "user" => r#"write a login as "user" and "password""#,
+        "body" if value.kind() == Kind::Object => {
+            r#"write "status", "body" or "json" in its place"#
+        }
+        _ => return did_you_mean(option),
+    };
+    remedy.to_string()
+}

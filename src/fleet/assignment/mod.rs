@@ -1,0 +1,288 @@
+//! Decides which agents probe each target.
+//!
+//! [`Fleet::assign`] is a pure function of the fleet and of the [`Placements`], which record where
+//! private addresses have answered. The first row of this table that applies to a target and an
+//! agent decides:
+//!
+//! | # | if | the agent probes the target |
+//! |---|---|---|
+//! | 1 | the target or its group has `agents` | if it is listed |
+//! | 2 | the target is a heartbeat or has credentials | if it is the manager |
+//! | 3 | the target is one of the agent's anchors | yes |
+//! | 4 | the agent is in a group, and the check has a secret, except a query that it has already | no |
+//! | 5 | the agent probed the target before the manager had these rules | yes |
+//! | 6 | the agent is in a group, and the target's group has a `token_file` | no |
+//! | 7 | the agent is in a group, the target's group may be misspelt, and its private address has no place | no |
+//! | 8 | the address is private for the agent | if the [`Placement`] admits it |
+//! | 9 | otherwise | yes |
+//!
+//! If that leaves nobody, the manager probes the target.
+
+mod describe;
+mod learn;
+mod placement;
+mod secrets;
+
+use std::collections::{HashMap, HashSet};
+use std::sync::{Arc, LazyLock};
+
+pub(crate) use learn::{Location, Outcome, Sighting};
+pub(crate) use placement::Placements;
+
+use super::{BUILT_IN, Fleet, FleetAgent, FleetTarget};
+use crate::base::secret::Secrecy;
+use crate::base::units::AddressScope;
+use crate::fleet::Catalogue;
+use crate::model::Name;
+use placement::{Placement, written_scope};
+
+/// An agent list that contains only the built-in agent.
+static BUILT_IN_ONLY: LazyLock<[Name; 1]> = LazyLock::new(|| [FleetAgent::built_in().name]);
+
+/// The agents of a target that names none, if the rules don't simply give it to all agents.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Assignment {
+    pub agents: Vec<Name>,
+    /// Whether the agents are only trying whether they can reach the target, so that their failures
+    /// don't make it down.
+    pub is_trial: bool,
+}
+
+/// The rule of the table that decides whether an agent probes a target that names no agents.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Rule {
+    Anchor,
+    Secret,
+    Kept,
+    OtherCustomer,
+    MisspeltGroup,
+    OtherPlace,
+    Default,
+}
+
+impl Rule {
+    fn assigns(self) -> bool {
+        matches!(self, Rule::Anchor | Rule::Kept | Rule::Default)
+    }
+}
+
+/// An agent that may be given targets that don't name it.
+#[derive(Clone, Copy)]
+struct Candidate<'f> {
+    agent: &'f FleetAgent,
+    is_grouped: bool,
+}
+
+/// What the rules need to know about a fleet, looked up once for all targets.
+struct Roster<'f> {
+    candidates: Vec<Candidate<'f>>,
+    invited: &'f [FleetAgent],
+    catalogue: &'f Catalogue,
+    /// The groups with a `token_file`, which belong to customers even if they have no agents.
+    customer_groups: HashSet<&'f Name>,
+    /// Whether the manager can take a target, which it can't if a remote agent has its name.
+    has_fallback: bool,
+}
+
+impl<'f> Roster<'f> {
+    fn of(fleet: &'f Fleet) -> Roster<'f> {
+        let grouped: HashSet<&Name> = fleet.groups.iter().flat_map(|group| &group.agents).collect();
+        let agents = fleet.agents.iter().filter(|agent| !agent.is_implied);
+        // The manager is never at a customer's site, even if a group lists it.
+        let candidates = agents.map(|agent| Candidate {
+            agent,
+            is_grouped: grouped.contains(&agent.name) && !agent.is_built_in(),
+        });
+        let customers = fleet.groups.iter().filter(|group| group.token_file.is_some());
+        let mut all = fleet.all_agents();
+        Roster {
+            candidates: candidates.collect(),
+            invited: &fleet.invited,
+            catalogue: &fleet.catalogue,
+            customer_groups: customers.map(|group| &group.name).collect(),
+            has_fallback: all.all(|agent| agent.is_built_in() || agent.name.as_str() != BUILT_IN),
+        }
+    }
+
+    /// Returns each candidate with the rule that decides for it. `placement` is `None` if the
+    /// target's address is to be treated as public.
+    fn rules<'a>(
+        &'a self,
+        target: &'a FleetTarget,
+        placement: Option<&'a Placement>,
+    ) -> impl Iterator<Item = (Candidate<'f>, Rule)> + 'a {
+        let has_secret = target.exchange.secrecy() >= Secrecy::Secret;
+        // Earlier releases gave such a query to all agents, and taking it back wouldn't protect it.
+        let informed = if has_secret && target.exchange.has_secret_only_in_query() {
+            self.catalogue.unnamed_holders(target).unwrap_or_default()
+        } else {
+            Vec::new()
+        };
+        let is_of_customer =
+            target.group.as_ref().is_some_and(|group| self.customer_groups.contains(group));
+        let may_be_misplaced = target.has_misspelt_group
+            && written_scope(target) == Some(AddressScope::Private)
+            && placement.is_some_and(|placement| !placement.is_held());
+        let has_ungrouped = self.candidates.iter().any(|candidate| !candidate.is_grouped);
+        self.candidates.iter().map(move |&candidate| {
+            let Candidate { agent, is_grouped } = candidate;
+            let must_wait = is_grouped && has_ungrouped;
+            let rule = if agent.anchors.contains(&target.name) {
+                Rule::Anchor
+            } else if is_grouped && has_secret && !informed.contains(&agent.name) {
+                Rule::Secret
+            } else if placement.is_some_and(|placement| placement.keeps(target, &agent.name)) {
+                Rule::Kept
+            } else if is_grouped && is_of_customer {
+                Rule::OtherCustomer
+            } else if is_grouped && may_be_misplaced {
+                Rule::MisspeltGroup
+            } else if placement.is_some_and(|place| !place.admits(target, &agent.name, must_wait)) {
+                Rule::OtherPlace
+            } else {
+                Rule::Default
+            };
+            (candidate, rule)
+        })
+    }
+
+    /// Returns the assignment of a target that names no agents, or `None` if all agents probe it.
+    fn assignment(
+        &self,
+        target: &FleetTarget,
+        placement: Option<&Placement>,
+    ) -> Option<Assignment> {
+        let assigned = self.rules(target, placement).filter(|(_, rule)| rule.assigns());
+        let mut agents: Vec<Name> = assigned.map(|(it, _)| it.agent.name.clone()).collect();
+        let is_trial = placement.is_some_and(|placement| placement.is_trial(target, &agents))
+            && self.rules(target, None).filter(|(_, rule)| rule.assigns()).count() > 1;
+        if agents.len() == self.candidates.len() && !is_trial {
+            return None;
+        }
+        if agents.is_empty() {
+            // Wait for a holder whose machine is being replaced.
+            let holders = placement.iter().flat_map(|placement| &placement.holders);
+            let is_invited = |name: &&Name| self.invited.iter().any(|agent| agent.name == **name);
+            if target.exchange.secrecy() < Secrecy::Secret {
+                agents.extend(holders.filter(is_invited).cloned());
+            }
+        }
+        if agents.is_empty() && self.has_fallback {
+            agents.extend_from_slice(&*BUILT_IN_ONLY);
+        }
+        Some(Assignment { agents, is_trial })
+    }
+}
+
+impl FleetTarget {
+    /// Returns whether the target's agents must be chosen explicitly instead of defaulting to all
+    /// agents. This applies to heartbeats, whose check-ins go to only one agent, and to targets
+    /// with credentials, which must not be stored at every site.
+    fn needs_named_agents(&self) -> bool {
+        self.kind.is_heartbeat() || self.has_credentials()
+    }
+
+    /// Returns whether the target's address leads each agent to its own host.
+    pub(crate) fn is_on_loopback(&self) -> bool {
+        written_scope(self) == Some(AddressScope::Own)
+    }
+
+    /// Returns the agents to which the target's own entry or its group restricts it, or `None` if
+    /// the choice is left to the manager. Use [`FleetTarget::probed_by`] for the result.
+    pub fn probers(&self) -> Option<&[Name]> {
+        let named = self.agents.as_deref().or(self.group_agents.as_deref());
+        if named.is_none() && self.needs_named_agents() {
+            return Some(&*BUILT_IN_ONLY);
+        }
+        named
+    }
+
+    /// Returns the agents that probe the target, or `None` if all of them do.
+    pub(crate) fn assigned_agents(&self) -> Option<&[Name]> {
+        self.probers().or_else(|| Some(&self.assignment.as_ref()?.agents))
+    }
+
+    pub fn probed_by(&self, agent: &Name) -> bool {
+        match self.assigned_agents() {
+            Some(list) => list.contains(agent),
+            None => !self.skips_built_in || agent.as_str() != BUILT_IN,
+        }
+    }
+}
+
+impl Fleet {
+    /// Assigns the targets that name no agents.
+    ///
+    /// Without `placements`, every address is treated as public.
+    pub(crate) fn assign(&mut self, placements: Option<&Placements>) {
+        let assignments = self.assignments(placements);
+        for (target, assignment) in self.targets.iter_mut().zip(assignments) {
+            target.assignment = assignment;
+        }
+        self.imply_built_in_agent();
+    }
+
+    /// Returns whether [`Fleet::assign`] would change no assignment.
+    pub(crate) fn is_assigned_by(&self, placements: &Placements) -> bool {
+        let current = self.targets.iter().map(|target| &target.assignment);
+        current.eq(&self.assignments(Some(placements)))
+    }
+
+    /// Returns the result of [`Fleet::probed_by`] for every agent, in one pass over the targets.
+    pub(crate) fn targets_by_agent(&self) -> HashMap<&Name, Vec<&FleetTarget>> {
+        let mut lists: HashMap<&Name, Vec<&FleetTarget>> =
+            self.agents.iter().map(|agent| (&agent.name, Vec::new())).collect();
+        let all: Vec<Name> = self.agents.iter().map(|agent| agent.name.clone()).collect();
+        for target in &self.targets {
+            for agent in target.assigned_agents().unwrap_or(&all) {
+                let Some(list) = lists.get_mut(agent) else { continue };
+                // A target may list an agent twice.
+                let is_repeated = list.last().is_some_and(|last| last.name == target.name);
+                if target.probed_by(agent) && !is_repeated {
+                    list.push(target);
+                }
+            }
+        }
+        lists
+    }
+
+    fn assignments(&self, placements: Option<&Placements>) -> Vec<Option<Arc<Assignment>>> {
+        let roster = Roster::of(self);
+        let mut assignments = Vec::with_capacity(self.targets.len());
+        let mut previous: Option<Arc<Assignment>> = None;
+        for target in &self.targets {
+            let placement = placements.and_then(|placements| placements.of(target));
+            let assignment = match target.probers() {
+                Some(_) => None,
+                None => roster.assignment(target, placement),
+            };
+            // Neighbours in the file tend to have the same agents, so they share one list.
+            if assignment.is_some() && assignment.as_ref() != previous.as_deref() {
+                previous = assignment.clone().map(Arc::new);
+            }
+            assignments.push(assignment.and(previous.clone()));
+        }
+        assignments
+    }
+
+    /// Adds the built-in agent if a target needs it, even though the fleet file doesn't enable it.
+    /// An agent added this way gets no other targets by default, and is not written to the file.
+    pub(super) fn imply_built_in_agent(&mut self) {
+        let [built_in] = &*BUILT_IN_ONLY;
+        self.agents.retain(|agent| !agent.is_implied);
+        let is_implied = self.agent(built_in).is_none()
+            && self.targets.iter().any(|target| {
+                let may_imply = target.needs_named_agents() || target.assignment.is_some();
+                may_imply && target.assigned_agents().is_some_and(|list| list.contains(built_in))
+            });
+        if is_implied {
+            self.agents.push(FleetAgent::implied());
+        }
+        for target in &mut self.targets {
+            target.skips_built_in = is_implied;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

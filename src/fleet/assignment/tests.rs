@@ -1,0 +1,725 @@
+//! Plays results from several places against the rules, and checks who probes the target.
+
+use std::collections::HashMap;
+
+use super::*;
+use crate::base::json::{self, Field};
+use crate::base::units::{AddressScope, Cidr};
+use crate::fleet::{KeyRule, parse_fleet};
+use crate::model::{DownWhen, Wall};
+
+/// The manager and `attic` share a LAN, `cabin` and `porch` share another, and `shop` is a
+/// customer's agent.
+const AGENTS: &str = r#""local": true,
+    "agents": [{"name": "attic", "dials_in": true}, {"name": "cabin", "dials_in": true},
+        {"name": "porch", "dials_in": true}, {"name": "shop", "dials_in": true}],
+    "groups": [{"name": "shop", "agents": ["shop"]}, {"name": "bank", "token_file": "t"}]"#;
+const NAS: &str = r#""nas 192.168.1.10:445""#;
+const ALL: &str = "attic cabin porch shop local";
+
+fn parse(text: &str) -> Fleet {
+    parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap()
+}
+
+fn probers(fleet: &Fleet) -> String {
+    let agents = fleet.agents.iter().map(|agent| &agent.name);
+    let names: Vec<Name> =
+        agents.filter(|name| fleet.targets[0].probed_by(name)).cloned().collect();
+    let is_trial = fleet.targets[0].assignment.as_ref().is_some_and(|it| it.is_trial);
+    names.join(" ") + if is_trial { "?" } else { "" }
+}
+
+/// A manager's view of a fleet with one target.
+struct Play {
+    fleet: Fleet,
+    placements: Placements,
+    locations: HashMap<&'static str, Location>,
+    /// The latest letter of each agent. See [`Play::see`].
+    outcomes: HashMap<&'static str, char>,
+    lans: Vec<Cidr>,
+}
+
+impl Play {
+    fn new(target: &str) -> Play {
+        let away = |last: u8| Location::Behind([198, 51, 100, last].into());
+        let locations = HashMap::from([
+            ("local", Location::Home),
+            ("attic", Location::Home),
+            ("cabin", away(1)),
+            ("porch", away(1)),
+            ("shop", away(2)),
+        ]);
+        let mut fleet = parse(&format!(r#"{{{AGENTS}, "targets": [{target}]}}"#));
+        let placements = Placements::default();
+        fleet.assign(Some(&placements));
+        Play { fleet, placements, locations, outcomes: HashMap::new(), lans: Vec::new() }
+    }
+
+    /// Puts the manager into the LAN of [`NAS`], and returns who probes before any further result.
+    fn enter_lan(&mut self) -> String {
+        self.lans = vec!["192.168.1.0/24".parse().unwrap()];
+        let location = |agent: &Name| self.locations.get(agent.as_str()).copied();
+        self.placements.locate(&self.fleet, Some(&self.lans), &location);
+        self.fleet.assign(Some(&self.placements));
+        probers(&self.fleet)
+    }
+
+    /// A fleet that an earlier release has been monitoring from all agents, with `pins` saved.
+    fn upgraded(target: &str, pins: &str) -> Play {
+        let mut play = Play::new(target);
+        play.fleet.targets[0].assignment = None;
+        play.fleet.update_catalogue(Wall(1));
+        play.placements = Placements::read(&json::parse(pins.as_bytes()).unwrap()).unwrap();
+        play.placements.adopt(&play.fleet);
+        play.fleet.assign(Some(&play.placements));
+        play
+    }
+
+    /// Gives each agent of [`ALL`] an outcome, and returns who probes afterwards: `+` answered,
+    /// `x` unanswered, `c` refused, `p` answered at a public address, `n` no such name, `!` could not probe,
+    /// `.` no result yet, `-` offline, `r` revoked. A trailing `?` marks a trial.
+    fn see(&mut self, outcomes: &str) -> String {
+        self.outcomes = ALL.split(' ').zip(outcomes.chars()).collect();
+        self.placements =
+            self.placements.learn(&self.fleet, &|target, agent| self.sighting(target, agent));
+        // Every step also survives a restart.
+        let saved = Placements::read(&json::parse(self.placements.json().as_bytes()).unwrap());
+        assert_eq!(saved.unwrap().by_address, self.placements.by_address);
+        self.fleet.assign(Some(&self.placements));
+        probers(&self.fleet)
+    }
+
+    fn sighting(&self, target: &FleetTarget, agent: &Name) -> Sighting {
+        let letter = self.outcomes[agent.as_str()];
+        let is_online = !matches!(letter, '-' | 'r');
+        let location = self.locations.get(agent.as_str()).copied().filter(|_| is_online);
+        let is_probing = is_online && target.probed_by(agent);
+        let (outcome, scope) = match letter {
+            _ if !is_probing => (Outcome::Untried, None),
+            '+' => (Outcome::Answered, Some(AddressScope::Private)),
+            'x' | 'c' => (Outcome::Unanswered, Some(AddressScope::Private)),
+            'p' => (Outcome::Answered, Some(AddressScope::Public)),
+            'n' => (Outcome::Unresolved, None),
+            '!' => (Outcome::Inconclusive, None),
+            _ => (Outcome::Untried, None),
+        };
+        let has_succeeded = outcome == Outcome::Answered;
+        let resolves_to_lan = !self.lans.is_empty()
+            && target.address.literal().is_none()
+            && scope == Some(AddressScope::Private);
+        let is_revoked = letter == 'r';
+        Sighting {
+            location,
+            is_probing,
+            outcome,
+            scope,
+            resolves_to_lan,
+            has_succeeded,
+            is_revoked,
+            is_failing: !matches!(outcome, Outcome::Untried | Outcome::Answered),
+            is_refused: letter == 'c',
+        }
+    }
+
+    fn warnings(&self) -> String {
+        let Play { fleet, placements, .. } = self;
+        fleet
+            .placement_warnings(&fleet.targets, placements, &|target, agent| {
+                self.sighting(target, agent)
+            })
+            .concat()
+    }
+}
+
+#[test]
+fn the_first_rule_that_applies_decides() {
+    let http = |options: &str| format!(r#""script": {{"preset": "http", {options}}}"#);
+    let ungrouped = "attic cabin porch local";
+    for (keys, expected) in [
+        (r#""tags": []"#.to_string(), ALL),
+        (r#""agents": ["shop"], "#.to_string() + &http(r#""request_body": "a""#), "shop"),
+        (r#""group": "shop", "#.to_string() + &http(r#""request_body": "a""#), "shop"),
+        (http(r#""user": "me""#), "local"),
+        (http(r#""headers": {"X-Api-Key": "a"}"#), ungrouped),
+        (http(r#""request_body": "a""#), ungrouped),
+        (http(r#""headers": {"User-Agent": "a"}"#), ALL),
+        (http(r#""path": "/?token=a""#), ungrouped),
+        (http(r#""path": "/?page=a""#), ALL),
+        (r#""group": "bank", "down_when": 5"#.to_string(), ungrouped),
+        (r#""group": "websites""#.to_string(), ALL),
+    ] {
+        let play = Play::new(&format!(r#"{{"name": "t", "address": "203.0.113.1:80", {keys}}}"#));
+        assert_eq!(probers(&play.fleet), expected, "{keys}");
+    }
+}
+
+#[test]
+fn the_manager_takes_what_nobody_may_probe_and_an_agent_keeps_its_anchors() {
+    for (anchors, expected) in [("", "local"), (r#", "anchors": ["t"]"#, "shop")] {
+        let fleet = parse(&format!(
+            r#"{{"agents": [{{"name": "shop", "dials_in": true{anchors}}}],
+                "groups": [{{"name": "shop", "agents": ["shop"]}}],
+                "targets": [{{"name": "t", "address": "h:80",
+                    "script": {{"preset": "http", "request_body": "a"}}}}, "www h:443"]}}"#
+        ));
+        assert_eq!(probers(&fleet), expected);
+        let mut others = fleet.agents.iter().filter(|agent| agent.is_built_in());
+        assert!(others.all(|manager| !fleet.targets[1].probed_by(&manager.name)));
+        assert_eq!(parse(&fleet.to_json()), fleet);
+    }
+}
+
+#[test]
+fn a_private_address_stays_with_one_place() {
+    let trying = "attic cabin porch local?";
+    let widened = "attic cabin porch shop local?";
+    for steps in [
+        &[
+            (".....", trying),
+            ("-+..+", "local"),
+            ("x+..x", "attic local"),
+            ("x+++x", "attic local"),
+        ][..],
+        &[(".+...", trying), ("x+..x", "cabin porch"), ("+xx++", "cabin porch")],
+        &[("-+-.x", "cabin")],
+        &[("x--+x", trying), ("xx!+x", widened), ("xx!+x", "shop")],
+        &[("xxxxx", widened), ("xxx-x", widened), ("xxxxx", ALL), ("x+x+x", "cabin porch")],
+    ] {
+        let mut play = Play::new(NAS);
+        for (outcomes, expected) in steps {
+            assert_eq!(play.see(outcomes), *expected, "{outcomes} in {steps:?}");
+        }
+    }
+}
+
+#[test]
+fn an_address_in_the_managers_lan_stays_there_even_if_it_never_answers() {
+    let mut play = Play::new(NAS);
+    assert_eq!(play.enter_lan(), "attic local");
+    for (outcomes, has_hint) in
+        [(".+++.", false), ("x+++x", true), ("++++x", false), ("x+++x", false)]
+    {
+        assert_eq!(play.see(outcomes), "attic local", "{outcomes}");
+        assert_eq!(play.warnings().contains("--group"), has_hint, "{outcomes}");
+    }
+
+    let mut play = Play::new(r#""nas nas.example.org:445""#);
+    play.enter_lan();
+    assert_eq!(play.see("x+++x"), "attic local");
+
+    let mut play = Play::new(r#""nas 192.168.2.10:445""#);
+    assert_eq!(play.enter_lan(), "attic cabin porch local?");
+    assert_eq!(play.see("x+x.x"), "cabin porch");
+}
+
+#[test]
+fn a_refusal_is_not_called_a_missing_answer() {
+    for (outcomes, expected) in [("x+++x", "has never answered"), ("c+++c", "refuses connections")]
+    {
+        let mut play = Play::new(NAS);
+        play.enter_lan();
+        play.see(outcomes);
+        assert!(play.warnings().contains(expected), "{}", play.warnings());
+    }
+}
+
+#[test]
+fn a_device_without_alerts_may_be_off_without_a_warning() {
+    let mut play = Play::new(r#"{"name":"tv","address":"192.168.1.10:80","alerts":false}"#);
+    play.enter_lan();
+    play.see("x+++x");
+    assert_eq!(play.warnings(), "");
+}
+
+#[test]
+fn commands_learn_the_managers_lan_from_the_saved_list() {
+    let mut play = Play::new(NAS);
+    play.placements.adopt(&play.fleet);
+    play.enter_lan();
+    let text = play.placements.json();
+    let mut saved = Placements::read(&json::parse(text.as_bytes()).unwrap()).unwrap();
+    let mut fleet = Play::new(r#""tv 192.168.1.11:80""#).fleet;
+    saved.locate(&fleet, None, &|_| None);
+    fleet.assign(Some(&saved));
+    assert_eq!(probers(&fleet), "attic local");
+}
+
+#[test]
+fn the_managers_lan_yields_to_existing_places_and_to_anchors() {
+    let mut play = Play::new(NAS);
+    play.see("x+x.x");
+    assert_eq!(play.enter_lan(), "cabin porch");
+
+    let mut play = Play::new(NAS);
+    play.enter_lan();
+    play.see("x+x.x");
+    play.fleet.agents[1].anchors.push(play.fleet.targets[0].name.clone());
+    play.enter_lan();
+    assert_eq!(play.see("x+x.x"), "cabin porch");
+}
+
+#[test]
+fn the_manager_probes_its_lan_until_an_agent_appears_there() {
+    let mut play = Play::new(NAS);
+    play.fleet.agents.retain(|agent| !agent.is_built_in());
+    let attic = play.locations.remove("attic").unwrap();
+    assert_eq!(play.enter_lan(), "local");
+    assert_eq!(play.see("-++++"), "local");
+    play.locations.insert("attic", attic);
+    play.enter_lan();
+    assert_eq!(play.see(".+++x"), "attic");
+    assert_eq!(play.warnings(), "");
+}
+
+#[test]
+fn a_trial_cannot_make_a_target_down() {
+    let mut play =
+        Play::new(r#"{"name": "nas", "address": "192.168.1.10:445", "down_when": "any"}"#);
+    play.fleet.update_catalogue(Wall(10));
+    play.see("x+..x");
+    play.fleet.update_catalogue(Wall(20));
+    play.fleet.targets[0].name = "files".parse().unwrap();
+    play.fleet.update_catalogue(Wall(30));
+
+    let catalogue =
+        super::super::catalogue::tests::load(&play.fleet.catalogue.to_files(), Wall(40));
+    let rules = &catalogue.listed(&play.fleet.targets[0].name).unwrap().rules;
+    let quorums = [15, 25, 35].map(|at| rules.at(Wall(at)).down_when);
+    assert_eq!(quorums, [DownWhen::Never, DownWhen::Any, DownWhen::Any]);
+}
+
+#[test]
+fn two_places_that_have_answered_are_named() {
+    let mut play = Play::new(NAS);
+    assert_eq!(play.see("x+x.+"), "attic local");
+    assert!(play.warnings().contains("to local, attic, and to cabin; to choose"));
+    assert!(
+        play.placements
+            .json()
+            .contains(r#""address":"192.168.1.10:445","agents":["local","attic"]"#)
+    );
+}
+
+#[test]
+fn an_agent_that_is_carried_elsewhere_loses_the_address() {
+    let mut play = Play::new(NAS);
+    assert_eq!(play.see("+xx.+"), "attic local");
+    play.locations.insert("attic", play.locations["cabin"]);
+    assert_eq!(play.see("+xx.x"), "attic local");
+    assert_eq!(play.see("+xx.+"), "local");
+    assert_eq!(play.warnings(), "");
+}
+
+#[test]
+fn the_search_starts_again_when_the_holders_are_removed() {
+    let mut play = Play::new(NAS);
+    assert_eq!(play.see("x+-.x"), "cabin");
+    play.fleet.set_invited(|agent| agent.name.as_str() == "cabin");
+    assert_eq!(play.see("-----"), "");
+    play.fleet.invited.clear();
+    assert_eq!(play.see("....."), "attic porch local?");
+}
+
+#[test]
+fn a_name_is_private_only_for_the_agents_that_resolve_it_so() {
+    for (steps, expected) in [
+        (&["ppppp"][..], ALL),
+        (&["pnnnn"], ALL),
+        (&["+pn++"], "attic cabin local"),
+        (&["+pn++", "xnn+x"], "attic cabin local"),
+        (&["n+nnn"], "cabin porch"),
+        (&["+nnn+", "pnnnp"], ALL),
+    ] {
+        let mut play = Play::new(r#""nas nas.example.org:445""#);
+        let last = steps.iter().map(|outcomes| play.see(outcomes)).last();
+        assert_eq!(last.unwrap(), expected, "{steps:?}");
+    }
+}
+
+/// Returns a play about a loopback address, in which only `cabin` and `porch` share a host. The
+/// manager doesn't know yet which agents are on its own.
+fn loopback_play() -> Play {
+    loopback_play_with(r#""tags": []"#)
+}
+
+fn loopback_play_with(keys: &str) -> Play {
+    let mut play = Play::new(&format!(r#"{{"name": "ssh", "address": "127.0.0.1:22", {keys}}}"#));
+    for (agent, last) in [("attic", 1), ("cabin", 2), ("porch", 2), ("shop", 3)] {
+        let ip = [192, 168, 1, last].into();
+        play.locations.insert(agent, Location::Host { seen: ip, reported: ip });
+    }
+    play
+}
+
+/// Tells the manager which agents are on its host, and returns who probes afterwards.
+fn locate_host(play: &mut Play, on_host: &[&str]) -> String {
+    play.placements.locate_host(&play.fleet, &|agent| Some(on_host.contains(&agent.as_str())));
+    play.fleet.assign(Some(&play.placements));
+    probers(&play.fleet)
+}
+
+#[test]
+fn a_new_loopback_target_stays_on_the_managers_host_even_if_it_only_answers_elsewhere() {
+    for (keys, on_host, expected) in [
+        (r#""tags": []"#, &["local"][..], "local"),
+        (r#""tags": []"#, &["attic", "local"], "attic local"),
+        (r#""tags": []"#, &[], ALL),
+        (r#""group": "florist""#, &["local"], ALL),
+        (r#""group": "shop""#, &["local"], "shop"),
+        (r#""agents": ["cabin"]"#, &["local"], "cabin"),
+        (r#""down_when": "any""#, &["local"], ALL),
+    ] {
+        assert_eq!(locate_host(&mut loopback_play_with(keys), on_host), expected, "{keys}");
+    }
+
+    let mut play = loopback_play();
+    locate_host(&mut play, &["local"]);
+    for now in 1..3 {
+        play.fleet.update_catalogue(Wall(now));
+        assert_eq!(play.see("++++c"), "local");
+        assert_eq!(locate_host(&mut play, &["local"]), "local");
+        assert_eq!(play.warnings(), "");
+    }
+}
+
+#[test]
+fn a_loopback_target_that_another_host_probes_already_stays_there() {
+    let mut play = loopback_play();
+    assert_eq!(play.see("+cccc"), "attic");
+    play.fleet.update_catalogue(Wall(1));
+    assert_eq!(locate_host(&mut play, &["local"]), "attic");
+
+    // A second target at the same address is new.
+    let catalogue = play.fleet.catalogue.clone();
+    play.fleet = Play::new(r#""new 127.0.0.1:22", "ssh 127.0.0.1:22""#).fleet;
+    play.fleet.catalogue = catalogue;
+    assert_eq!(locate_host(&mut play, &["local"]), "local");
+}
+
+#[test]
+fn the_agents_on_the_managers_host_are_known_before_they_connect() {
+    let text = r#"{"agents": [{"name": "near", "address": "localhost:1"},
+        {"name": "proxied", "address": "localhost:2"}, {"name": "far", "address": "10.0.0.1:1"},
+        {"name": "joined", "dials_in": true}], "targets": ["ssh localhost:22"]}"#;
+    let mut play = Play { fleet: parse(text), ..loopback_play() };
+    let mut restart = |saved: &Placements| {
+        let json = saved.json();
+        play.placements = Placements::read(&json::parse(json.as_bytes()).unwrap()).unwrap();
+        play.placements.locate_host(&play.fleet, &|_| None);
+        play.fleet.assign(Some(&play.placements));
+        probers(&play.fleet)
+    };
+    let mut placements = Placements { is_current: true, ..Placements::default() };
+    assert_eq!(restart(&placements), "near proxied");
+    placements
+        .locate_host(&parse(text), &|agent| Some(matches!(agent.as_str(), "near" | "joined")));
+    assert_eq!(restart(&placements), "near joined");
+}
+
+#[test]
+fn with_down_when_any_a_loopback_address_is_checked_on_every_host_of_the_lan() {
+    for steps in [
+        &[("c+++c", ALL), ("+cccc", "attic local"), ("c++++", "attic local")][..],
+        &[("cccc+", "attic local")],
+    ] {
+        let mut play =
+            Play::new(r#"{"name": "ssh", "address": "127.0.0.1:22", "down_when": "any"}"#);
+        play.enter_lan();
+        play.locations = loopback_play().locations;
+        for (outcomes, expected) in steps {
+            assert_eq!(play.see(outcomes), *expected, "{outcomes} in {steps:?}");
+        }
+    }
+
+    // One host may hold the address from before.
+    for (before, after, expected) in [("cccc+", "....+", "attic local"), ("c+ccc", "c+ccc", ALL)] {
+        let mut play = Play::new(r#""ssh 127.0.0.1:22""#);
+        play.enter_lan();
+        play.locations = loopback_play().locations;
+        play.see(before);
+        play.fleet.defaults.settings.down_when = Some(DownWhen::Any);
+        play.fleet.inherit_group_agents();
+        assert_eq!(play.see(after), expected, "{before}");
+    }
+}
+
+#[test]
+fn a_loopback_address_stays_with_one_host() {
+    for steps in [
+        &[("++++.", ALL), ("+++++", "local"), ("++++c", "local")][..],
+        &[("ccccc", ALL), ("c+.+c", "cabin porch"), ("+cc+c", "cabin porch")],
+        &[("+cccc", "attic"), ("-+++c", "attic"), ("r....", ALL)],
+        // An agent that has never connected may be on the manager's host.
+        &[("-++++", "attic local"), ("++++c", "local")],
+    ] {
+        let mut play = loopback_play();
+        for (outcomes, expected) in steps {
+            assert_eq!(play.see(outcomes), *expected, "{outcomes} in {steps:?}");
+            assert_eq!(play.warnings().is_empty(), expected.ends_with("local"), "{outcomes}");
+        }
+    }
+}
+
+#[test]
+fn every_spelling_of_a_loopback_address_means_the_same_host() {
+    for (address, expected) in
+        [("localhost:22", "local"), ("[::1]:22", "local"), ("localhost:23", "attic")]
+    {
+        let mut play = loopback_play();
+        play.see("+++++");
+        play.fleet = Play::new(&format!(r#""new {address}", "ssh 127.0.0.1:22""#)).fleet;
+        play.fleet.assign(Some(&play.placements));
+        assert_eq!(play.see("+cccc"), expected, "{address}");
+    }
+}
+
+#[test]
+fn a_new_agent_gets_a_failing_loopback_address_only_if_it_is_on_that_host() {
+    for (outcomes, expected) in [("-+++c", "local"), ("-++++", "attic local")] {
+        let mut play = loopback_play();
+        let next = play.fleet.clone();
+        play.fleet.agents.remove(0);
+        play.see("-++++");
+        play.see(outcomes);
+        let mut placements = play.placements.clone();
+        placements
+            .hold_back_newcomers(&play.fleet, &next, &|target, agent| play.sighting(target, agent));
+        play.placements = placements;
+        play.fleet = next;
+        assert_eq!(play.see(outcomes), expected);
+        play.locations.insert("attic", Location::Home);
+        assert_eq!(play.see(".+++c"), "attic local");
+    }
+}
+
+#[test]
+fn the_managers_host_takes_a_loopback_address_once_it_answers_there() {
+    let mut play = loopback_play();
+    assert_eq!(play.see("+ccc-"), "attic local");
+    assert_eq!(play.see("-ccc+"), "local");
+}
+
+#[test]
+fn a_loopback_address_that_a_whole_lan_held_goes_to_the_host_that_answers() {
+    for (outcomes, expected) in [("+++++", "local"), ("++++c", "attic"), ("c+++c", "attic local")] {
+        let mut play = loopback_play();
+        let attic = play.locations.insert("attic", Location::Home).unwrap();
+        assert_eq!(play.see("+++++"), "attic local");
+        play.locations.insert("attic", attic);
+        assert_eq!(play.see(outcomes), expected, "{outcomes}");
+    }
+}
+
+#[test]
+fn an_upgrade_keeps_the_agents_that_reach_a_target() {
+    let mut play = Play::upgraded(NAS, "[]");
+    assert_eq!(play.see("xxxxx"), ALL);
+    assert_eq!(play.see("+x-++"), "attic porch shop local");
+    assert!(play.warnings().contains("and to shop"), "{}", play.warnings());
+
+    let mut play =
+        Play::upgraded(r#"{"name": "t", "address": "203.0.113.1:1", "group": "bank"}"#, "[]");
+    assert_eq!(play.see("ppppp"), ALL);
+    assert!(play.warnings().starts_with("t: still probed by shop,"), "{}", play.warnings());
+
+    let mut play = Play::upgraded(r#""www www.example.org:80""#, "[]");
+    assert_eq!(play.see("ppppp"), ALL);
+    assert_eq!(play.placements.by_address.len(), 0);
+
+    let secret =
+        r#"{"name": "t", "address": "h:1", "script": {"preset": "http", "request_body": "a"}}"#;
+    assert_eq!(Play::upgraded(secret, "[]").see("....."), "attic cabin porch local");
+}
+
+#[test]
+fn the_pins_of_an_earlier_release_stay() {
+    let mut play = Play::upgraded(NAS, r#"[{"address": "192.168.1.10:445", "agents": ["cabin"]}]"#);
+    assert_eq!(play.see("+x+++"), "cabin");
+    assert!(play.placements.json().contains(r#""agents":["cabin"]"#));
+}
+
+#[test]
+fn an_agent_in_a_group_keeps_only_a_secret_query_that_it_has_already() {
+    let query = r#""api http://h/?token=a""#;
+    let named = r#"{"name": "api", "address": "h:80", "agents": ["shop"],
+        "script": {"preset": "http", "path": "/?token=a"}}"#;
+    let header = r#"{"name": "api", "address": "h:80",
+        "script": {"preset": "http", "path": "/?token=a", "headers": {"A": "b"}}}"#;
+    for (before, after, is_kept) in [
+        (query, query, true),
+        (
+            query,
+            &named.replace(r#""agents": ["shop"]"#, r#""was": "api""#).replacen("api", "new", 1),
+            true,
+        ),
+        (query, r#""other http://h/?token=a""#, false),
+        (query, r#""api http://h/?token=b""#, false),
+        (r#""api http://h/""#, query, false),
+        (named, query, false),
+        (header, header, false),
+    ] {
+        let mut catalogue = Play::upgraded(before, "[]").fleet.catalogue;
+        // The decision must survive being recorded.
+        for now in [Wall(2), Wall(3)] {
+            let mut play = Play::new(after);
+            play.fleet.catalogue = catalogue;
+            play.fleet.assign(Some(&play.placements));
+            play.fleet.update_catalogue(now);
+            play.see(".....");
+            assert_eq!(probers(&play.fleet).contains("shop"), is_kept, "{before} {after}");
+            assert_eq!(play.warnings().contains("(shop) have the check's secret"), is_kept);
+            catalogue = play.fleet.catalogue;
+        }
+    }
+}
+
+#[test]
+fn validation_warns_about_secrets_and_agents_in_groups() {
+    let play = Play::new(
+        r#""open http://h/", "query http://h/?id=1", {"name": "sent", "address": "h:1", "script": [{"send": "AUTH k3y7"}]},
+        {"name": "body", "address": "h:1", "script": {"preset": "http", "request_body": "a"}}"#,
+    );
+    let warnings = play.fleet.secret_warnings();
+    let subjects: Vec<&str> = warnings.iter().filter_map(|line| line.split(':').next()).collect();
+    assert_eq!(subjects, ["body", "query, sent"]);
+}
+
+#[test]
+fn an_address_that_only_a_group_holds_is_warned_about() {
+    for target in [NAS, r#"{"name": "nas", "address": "192.168.1.10:445", "group": "florist"}"#] {
+        let mut play = Play::new(target);
+        play.see("xxx.x");
+        assert_eq!(play.see("xxx+x"), "shop");
+        assert!(play.warnings().contains("different device: to shop; to choose"), "{target}");
+    }
+    let mut play = Play::new(NAS);
+    assert_eq!(play.see("x+x.x"), "cabin porch");
+    assert_eq!(play.warnings(), "");
+}
+
+#[test]
+fn the_reason_admits_that_another_place_has_answered() {
+    let mut play = Play::new(NAS);
+    play.see("xxx.x");
+    assert_eq!(play.see("x+x+x"), "cabin porch");
+    let reason = play.fleet.describe_probers(&play.fleet.targets[0], &play.placements);
+    assert!(reason.ends_with("answered first in the network of cabin, porch"), "{reason}");
+}
+
+#[test]
+fn a_revoked_agent_neither_holds_an_address_nor_delays_the_search() {
+    let mut play = Play::new(NAS);
+    assert_eq!(play.see("x+-.x"), "cabin");
+    assert_eq!(play.see(".r..."), "attic cabin porch local?");
+    assert_eq!(play.see("xrx.x"), "attic cabin porch shop local?");
+    assert_eq!(play.see("xr+xx"), "porch");
+}
+
+#[test]
+fn the_manager_retries_an_address_for_any_agent_in_its_lan() {
+    for (outcomes, expected) in [("x+x.-", 1), ("-+x.x", 1), ("-+x.-", 0), ("++x.x", 0)] {
+        let mut play = Play::new(NAS);
+        play.see(outcomes);
+        let sighting = |target: &FleetTarget, agent: &Name| play.sighting(target, agent);
+        let held = play.placements.held_elsewhere(&play.fleet, &sighting);
+        assert_eq!(held.len(), expected, "{outcomes}");
+    }
+}
+
+#[test]
+fn a_failing_check_that_its_secret_keeps_from_an_agent_is_warned_about() {
+    for address in ["192.168.1.16:80", "203.0.113.1:80", "h:80"] {
+        let script = r#"{"preset": "http", "headers": {"X-Api-Key": "a"}}"#;
+        let target = format!(r#"{{"name": "t", "address": "{address}", "script": {script}}}"#);
+        let mut play = Play::upgraded(&target, "[]");
+        for (outcomes, is_warned) in [(".....", false), ("xx-.x", true), ("xx-.+", false)] {
+            play.see(outcomes);
+            let warnings = play.warnings();
+            assert_eq!(warnings.contains("groups (shop)"), is_warned, "{address} {outcomes}");
+        }
+    }
+}
+
+#[test]
+fn places_are_recovered_from_the_catalogue() {
+    for (target, before, after, expected) in [
+        (NAS, "+xx.+", "x+++x", "attic local"),
+        (NAS, "x+x.x", "xxx+x", "cabin porch"),
+        (r#""nas nas.lan:445""#, "+nnn+", "x+++x", "attic local"),
+    ] {
+        let mut play = Play::new(target);
+        play.see(before);
+        play.fleet.update_catalogue(Wall(1));
+        play.placements = Placements::default();
+        play.placements.adopt(&play.fleet);
+        play.fleet.assign(Some(&play.placements));
+        assert_eq!(play.see(after), expected, "{target}");
+        assert_eq!(play.warnings(), "");
+    }
+}
+
+#[test]
+fn addresses_at_one_place_share_their_placement() {
+    let mut play = Play::new(r#""a 10.0.0.1:1", "b 10.0.0.2:1", "c 10.0.0.3:1""#);
+    play.see("+xxxx");
+    assert!(play.fleet.is_assigned_by(&play.placements));
+    assert!(!play.fleet.is_assigned_by(&Placements::default()));
+
+    let saved = Placements::read(&json::parse(play.placements.json().as_bytes()).unwrap()).unwrap();
+    for placements in [&play.placements, &saved] {
+        let first = placements.by_address.values().next().unwrap();
+        assert_eq!(Arc::strong_count(first), 3);
+    }
+}
+
+#[test]
+fn the_reason_claims_an_answer_in_the_managers_lan_only_after_one() {
+    let mut play = Play::new(NAS);
+    play.enter_lan();
+    for (outcomes, expected) in [("x...x", "is in"), ("+...x", "has answered in")] {
+        play.see(outcomes);
+        let reason = play.fleet.describe_probers(&play.fleet.targets[0], &play.placements);
+        assert!(reason.ends_with(&format!("address {expected} the manager's network")), "{reason}");
+    }
+}
+
+#[test]
+fn locating_reports_a_change_of_either_the_lans_or_the_agents_in_them() {
+    let mut play = Play::new(NAS);
+    play.enter_lan();
+    let other: Vec<Cidr> = vec!["192.168.2.0/24".parse().unwrap()];
+    for (lans, location, expected) in [
+        (None, None, false),
+        (Some(play.lans.as_slice()), None, false),
+        (Some(other.as_slice()), None, true),
+        (None, Some(Location::Home), true),
+    ] {
+        let mut placements = play.placements.clone();
+        let has_changed = placements.locate(&play.fleet, lans, &|_| location);
+        assert_eq!(has_changed, expected, "{lans:?} {location:?}");
+    }
+}
+
+#[test]
+fn a_private_address_in_a_misspelt_group_is_kept_from_other_groups() {
+    for (address, group, is_kept) in [
+        ("192.168.1.10:445", "sohp", true),
+        ("192.168.1.10:445", "Shop", true),
+        ("192.168.1.10:445", "florist", false),
+        ("192.168.1.10:445", "shop2", false),
+        ("203.0.113.7:445", "sohp", false),
+    ] {
+        let mut play =
+            Play::new(&format!(r#"{{"name": "t", "address": "{address}", "group": "{group}"}}"#));
+        play.see("xxxxx");
+        assert_eq!(!play.see("xxxxx").contains("shop"), is_kept, "{address} in {group}");
+        assert_eq!(play.warnings().contains("may be misspelt"), is_kept, "{address} in {group}");
+    }
+
+    let mut play = Play::new(r#"{"name": "t", "address": "192.168.1.10:445", "group": "sohp"}"#);
+    play.see("xxxxx");
+    let title = [crate::fleet::edit::Setting::new("title", "sohp")];
+    play.fleet.set(&play.fleet.selector("group:sohp"), &title, None).unwrap();
+    play.fleet.inherit_group_agents();
+    assert!(play.see("xxxxx").contains("shop"));
+}

@@ -1,0 +1,169 @@
+//! Finds the edits that changed a period after it had ended.
+//!
+//! Most edits apply from their own time on. The exceptions are the variants of [`RevisionKind`],
+//! and a report lists them so that its reader can tell why it differs from an earlier copy.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use super::Catalogue;
+use super::entry::{Change, TargetId, Traits};
+use super::target::{CatalogueTarget, Version};
+use crate::fleet::Selection;
+use crate::model::maintenance::Span;
+use crate::model::{Name, Wall};
+
+/// A kind of edit that changes the past.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum RevisionKind {
+    /// A target got its first group, to which its earlier history is then attributed.
+    FirstGroup,
+    GroupRenamed,
+    /// A `was` key joined the histories of two targets.
+    Merged,
+    /// History was hidden by `remove --with-data`.
+    Forgotten,
+    /// A one-off maintenance window was added or corrected.
+    Maintenance,
+    /// A target that had no goal got one.
+    FirstGoal,
+}
+
+/// The labels of the targets that each edit revised, by the time and the kind of the edit. The set
+/// omits targets that are outside the selection or forgotten, so it can be empty.
+pub(crate) type Revisions<'c> = BTreeMap<(Wall, RevisionKind), BTreeSet<&'c Name>>;
+
+/// A part of a target's history that an edit reassigned or hid.
+#[derive(Debug, Clone)]
+pub(super) struct Rewrite {
+    at: Wall,
+    kind: RevisionKind,
+    target: TargetId,
+    span: Span,
+    /// The group that gained or lost this part.
+    pub group: Option<Name>,
+}
+
+impl Rewrite {
+    pub fn new(at: Wall, kind: RevisionKind, target: TargetId, version: &Version) -> Rewrite {
+        Rewrite { at, kind, target, span: version.span, group: version.group.clone() }
+    }
+}
+
+impl Catalogue {
+    /// Returns the stamp of the latest `remove --with-data`.
+    pub(crate) fn last_forgetting(&self) -> Option<Wall> {
+        let latest = self.entries.iter().rfind(|entry| {
+            matches!(
+                entry.change,
+                Change::ForgottenTarget(_) | Change::ForgottenGroup(_) | Change::ForgottenName(_)
+            )
+        });
+        latest.map(|entry| entry.stamp)
+    }
+
+    /// Returns whether the edits since `earlier` changed nothing that affects how records are evaluated.
+    pub(crate) fn evaluates_like(&self, earlier: &Catalogue) -> bool {
+        let Some(edits) = self.entries.strip_prefix(&earlier.entries[..]) else { return false };
+        // Entries from the future move when the clock passes them.
+        self.dated_for.until == earlier.dated_for.until
+            && edits.iter().all(|entry| earlier.is_only_descriptive(&entry.change))
+    }
+
+    /// Returns whether `change` concerns only titles, tags, goals or zones.
+    fn is_only_descriptive(&self, change: &Change) -> bool {
+        let Change::Target(id, new) = change else {
+            return matches!(change, Change::WindowTitle(..) | Change::Terms(..));
+        };
+        let Some(target) = self.by_id(*id).filter(|target| target.is_listed()) else {
+            return false;
+        };
+        let old = &target.latest().state;
+        let Traits { title, tags, goal, .. } = Traits::clone(&old.traits);
+        old.name == new.name
+            && old.address == new.address
+            && *old.traits == Traits { title, tags, goal, ..Traits::clone(&new.traits) }
+    }
+
+    /// Returns the edits after the end of `period` that changed it for `selection`.
+    pub(crate) fn revisions(&self, period: Span, selection: &Selection) -> Revisions<'_> {
+        let mut revisions = Revisions::new();
+        let windows = self.occurrences_for_revisions(period);
+        let mut selected = Vec::new();
+        for target in self.targets() {
+            let lifetime = target.lifetime();
+            let existed = selection.spans_of(target).intersection(&lifetime);
+            if existed.within(period).next().is_none() {
+                continue;
+            }
+            selected.push(target);
+            let mut add = |at, kind| {
+                revisions.entry((at, kind)).or_default().insert(&target.label);
+            };
+            for at in windows.revised_at(target, &existed, period.until) {
+                add(at, RevisionKind::Maintenance);
+            }
+            let mut groups = BTreeSet::new();
+            for (span, group) in target.groups() {
+                let span = span.overlap(period);
+                if span.is_none_or(|span| existed.within(span).next().is_none())
+                    || !groups.insert(group)
+                {
+                    continue;
+                }
+                let goal = self.dated_goal(target, group, period.from);
+                if let Some((at, _)) = goal.filter(|(at, _)| *at >= period.until) {
+                    add(at, RevisionKind::FirstGoal);
+                }
+            }
+        }
+
+        let mut upstream = None;
+        for rewrite in &self.rewrites {
+            if rewrite.at < period.until || rewrite.span.overlap(period).is_none() {
+                continue;
+            }
+            let Some(target) = self.by_id(rewrite.target) else { continue };
+            let key = (rewrite.at, rewrite.kind);
+            let name = if target.is_forgotten() { target.name() } else { &target.label };
+            if selection.matches((name, rewrite.group.as_ref())) {
+                let label = Some(&target.label).filter(|_| rewrite.kind != RevisionKind::Forgotten);
+                revisions.entry(key).or_default().extend(label.filter(|_| !target.is_forgotten()));
+            } else if matches!(rewrite.kind, RevisionKind::Merged | RevisionKind::Forgotten) {
+                let upstream = upstream.get_or_insert_with(|| self.upstream_of(&selected, period));
+                let is_joined_to_selected = rewrite.kind == RevisionKind::Merged
+                    && selected.iter().any(|it| it.id == target.id);
+                if is_joined_to_selected || upstream.contains(&target.id) {
+                    revisions.entry(key).or_default();
+                }
+            }
+        }
+        revisions
+    }
+
+    /// Returns the targets whose outages in `period` can excuse those of `targets`: their direct and
+    /// indirect dependencies, and the anchors of their agents.
+    fn upstream_of(&self, targets: &[&CatalogueTarget], period: Span) -> HashSet<TargetId> {
+        let mut unvisited: Vec<&TargetId> = Vec::new();
+        let agents = targets.iter().flat_map(|target| self.candidate_agents(target));
+        for agent in agents.collect::<BTreeSet<_>>() {
+            let present = self.presence(agent).filter(|(span, _)| span.overlap(period).is_some());
+            unvisited.extend(present.flat_map(|(_, membership)| &membership.anchors));
+        }
+        unvisited.extend(targets.iter().flat_map(|target| parents(target, period)));
+
+        let mut upstream = HashSet::new();
+        while let Some(id) = unvisited.pop() {
+            let Some(target) = self.by_id(*id).filter(|target| upstream.insert(target.id)) else {
+                continue;
+            };
+            unvisited.extend(parents(target, period));
+        }
+        upstream
+    }
+}
+
+/// Iterates over the targets on which `target` directly depended during `period`.
+fn parents(target: &CatalogueTarget, period: Span) -> impl Iterator<Item = &TargetId> {
+    let eras = target.eras().filter(move |(era, _)| era.overlap(period).is_some());
+    eras.flat_map(|(_, version)| &version.state.traits.depends_on)
+}

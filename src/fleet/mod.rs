@@ -1,0 +1,426 @@
+//! The fleet file, which describes what is monitored, from where, and who is alerted.
+//!
+//! [`parse_fleet`] first parses the individual keys and then validates the rules that span several
+//! entries, so every [`Fleet`] that it returns is valid. To validate a fleet that was built or
+//! modified in code, serialize it with [`Fleet::to_json`] and parse the result.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use crate::base::hint;
+use crate::base::secret::Environment;
+use crate::base::text::{encoding, format_list};
+use crate::base::time_zone::Zone;
+use crate::config::parse_context::{Problem, locate_problems};
+use crate::config::schema::{Entry, Keys, members_of};
+use crate::config::unknown_keys::parse_with_advice;
+use crate::config::{
+    AGENTS_MAX, ALERTS_MAX, EXPORTS_MAX, INTERVAL_DEFAULT, MAINTENANCE_MAX, RETRIES_DEFAULT,
+    TARGETS_MAX, TIMEOUT_DEFAULT,
+};
+use crate::model::alert::AlertRule;
+use crate::model::influx::ExportRule;
+use crate::model::maintenance::{GROUP, Maintenance};
+use crate::model::script::{SCRIPT_TIMEOUT, Script};
+use crate::model::{DownWhen, Name, ProbeSettings, SettingsInterner, Target, Want};
+
+mod agents;
+mod assignment;
+mod catalogue;
+mod check_summary;
+mod check_warnings;
+mod credentials;
+mod dependencies;
+mod diff;
+pub(crate) mod edit;
+mod groups;
+mod heartbeats;
+mod import;
+mod maintenance;
+pub(crate) mod naming;
+mod receivers;
+mod rules;
+mod settings;
+mod spellings;
+mod target_address;
+mod targets;
+mod validate;
+mod written_secrets;
+mod zones;
+
+pub use agents::{BUILT_IN, Contact, FleetAgent, KeyRule, missing_key_message};
+pub(crate) use assignment::{Location, Outcome, Placements, Sighting};
+pub use catalogue::Catalogue;
+pub(crate) use catalogue::{
+    AgentNames, CatalogueFiles, CatalogueTarget, FORGOTTEN, MaintenancePeriod, Match, Matcher,
+    Occurrences, Probing, RevisionKind, TargetId, former_name,
+};
+pub use groups::{FleetGroup, Selection};
+pub(crate) use import::{
+    Check, DisabledRows, List, NO_PORT, RowTraits, USES_UDP, is_header_row, is_json, is_private,
+    parse_list, parse_list_with,
+};
+pub use import::{Service, SkipReason, parse_service_list};
+pub use settings::{Defaults, PageSettings, Settings};
+pub use target_address::default_target_name;
+pub(crate) use target_address::{
+    SCHEMES_HINT, default_name_for, has_udp_scheme, parse_typed_address, require_interface,
+    scheme_problem, unspoken_scheme,
+};
+pub use targets::FleetTarget;
+pub(crate) use written_secrets::WrittenSecrets;
+
+/// The contents of a fleet file.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Fleet {
+    pub comment: Option<String>,
+    /// The time zone in which times are displayed and parsed. `None` means UTC.
+    pub zone: Option<Zone>,
+    /// The active agents. The built-in agent comes last, unless the file lists it explicitly.
+    pub agents: Vec<FleetAgent>,
+    /// Agents that were invited but have not joined yet. They take no part in monitoring.
+    pub invited: Vec<FleetAgent>,
+    pub defaults: Defaults,
+    pub groups: Vec<FleetGroup>,
+    pub targets: Vec<FleetTarget>,
+    pub maintenance: Vec<Maintenance>,
+    pub alerts: Vec<AlertRule>,
+    pub export: Vec<ExportRule>,
+    pub page: PageSettings,
+    /// The directory against which relative paths in the file are resolved.
+    pub base: PathBuf,
+    /// The history of changes to the fleet, needed to evaluate old results with the names and rules
+    /// that applied at the time. It is empty until the fleet is loaded together with a data
+    /// directory.
+    pub catalogue: Arc<Catalogue>,
+}
+
+impl Default for Fleet {
+    /// Returns the equivalent of an empty fleet file: the built-in agent and no targets.
+    fn default() -> Fleet {
+        Fleet {
+            comment: None,
+            zone: None,
+            agents: vec![FleetAgent::built_in()],
+            invited: Vec::new(),
+            defaults: Defaults::default(),
+            groups: Vec::new(),
+            targets: Vec::new(),
+            maintenance: Vec::new(),
+            alerts: Vec::new(),
+            export: Vec::new(),
+            page: PageSettings::default(),
+            base: PathBuf::new(),
+            catalogue: Arc::default(),
+        }
+    }
+}
+
+impl Entry for Fleet {
+    fn keys(&mut self, keys: &mut Keys<'_, '_>) {
+        keys.always(&["targets"]);
+        keys.comment(&mut self.comment);
+        keys.describe("the time zone of the times that people read and type; by default UTC");
+        keys.text::<Zone>("zone", &mut self.zone, zones::ZONE_EXPECTED);
+        self.visit_agent_keys(keys);
+        keys.describe("default settings for targets and agents");
+        keys.object("defaults", &mut self.defaults);
+        keys.describe("groups of targets, and the agents that probe them");
+        keys.entries("groups", &mut self.groups, AGENTS_MAX);
+        keys.describe("what to probe. Shorthand: `\"NAME HOST:PORT\"`, `\"HOST:PORT\"`, or a URL");
+        keys.entries("targets", &mut self.targets, TARGETS_MAX);
+        keys.describe("windows in which targets are silenced");
+        keys.entries("maintenance", &mut self.maintenance, MAINTENANCE_MAX);
+        keys.describe("the receivers of alerts");
+        keys.entries("alerts", &mut self.alerts, ALERTS_MAX);
+        keys.describe("time-series databases that receive every result");
+        keys.entries("export", &mut self.export, EXPORTS_MAX);
+        keys.describe("the title of the status page, and the targets that it hides");
+        keys.object("page", &mut self.page);
+    }
+}
+
+/// Parses and validates a fleet file. `rule` determines whether agents on non-loopback addresses
+/// must have an authentication key.
+///
+/// # Errors
+///
+/// Returns the problems found in individual settings and in the targets' names. If there are none,
+/// returns any other problems that involve several entries.
+pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
+    let mut fleet =
+        parse_with_advice(&encoding::normalize_handwritten_json(text), spellings::read_fleet)?;
+    fleet.inherit_group_agents();
+    fleet.imply_built_in_agent();
+    let problems = validate::validate(&fleet, rule);
+    if !problems.is_empty() {
+        return Err(locate_problems(text, problems));
+    }
+    // Assign only now, so that the rules never make a valid file invalid.
+    fleet.assign(None);
+    Ok(fleet)
+}
+
+/// Lays out the top-level keys of a fleet file and their JSON values.
+fn format_file<'k>(top_level: impl Iterator<Item = (&'k str, String)>) -> String {
+    let mut members = Vec::new();
+    for (name, json) in top_level {
+        let label = format!("  {:<11} ", format!("\"{name}\":"));
+        // Indent after every newline. This can't alter a string value, because newlines inside
+        // strings are escaped.
+        let indented_newline = format!("\n{:1$}", "", label.len() + 2);
+        members.push(label + &json.replace('\n', &indented_newline));
+    }
+    format!("{{\n{}\n}}\n", members.join(",\n"))
+}
+
+impl Fleet {
+    /// Parses or serializes the `agents` and `local` keys, which together determine
+    /// [`Fleet::agents`].
+    ///
+    /// The built-in agent is active if the file has no `agents` list or sets `"local": true`. When
+    /// serializing, it is included in `agents` only if it has settings of its own.
+    fn visit_agent_keys(&mut self, keys: &mut Keys<'_, '_>) {
+        // First convert `self.agents` to the values of the `agents` and `local` keys. These values
+        // are what gets written when this function is used for serializing.
+        self.agents.retain(|agent| *agent != FleetAgent::implied());
+        let count = self.agents.len();
+        self.agents.retain(|agent| *agent != FleetAgent::built_in());
+        let has_built_in = self.agents.len() < count;
+        let (mut listed, mut local) = match (has_built_in, self.agents.is_empty()) {
+            (true, true) => (None, None),
+            (true, false) => (Some(std::mem::take(&mut self.agents)), Some(true)),
+            (false, _) => (Some(std::mem::take(&mut self.agents)), None),
+        };
+
+        keys.describe("where to probe from. Without it, only the manager probes, as `local`");
+        keys.entries("agents", &mut listed, AGENTS_MAX);
+        keys.describe("whether the manager also probes when there are `agents`");
+        keys.flag("local", &mut local);
+
+        // Rebuild `self.agents` from `listed` and `local`. When parsing, the `keys` calls above
+        // have overwritten both with the values from the file.
+        let wants_built_in = local.unwrap_or(listed.is_none());
+        self.agents = listed.unwrap_or_default();
+        if wants_built_in && !self.agents.iter().any(FleetAgent::is_built_in) {
+            self.agents.push(FleetAgent::built_in());
+        }
+    }
+
+    /// Serializes the fleet with one agent or target per line and a trailing newline. The output is
+    /// deterministic and round-trips through [`parse_fleet`].
+    pub fn to_json(&self) -> String {
+        format_file(members_of(self))
+    }
+
+    pub fn target(&self, name: &Name) -> Option<&FleetTarget> {
+        self.targets.iter().find(|target| target.name == *name)
+    }
+
+    /// Returns the active agent called `name`.
+    pub(crate) fn agent(&self, name: &Name) -> Option<&FleetAgent> {
+        self.agents.iter().find(|agent| agent.name == *name)
+    }
+
+    /// Returns whether there is only one agent and no group, so that sites need no mention.
+    pub(crate) fn is_single_site(&self) -> bool {
+        self.all_agents().filter(|agent| !agent.is_implied).count() == 1
+            && self.groups.is_empty()
+            && self.targets.iter().all(|target| target.group.is_none())
+    }
+
+    /// Iterates over the active agents, and then the invited ones.
+    pub(crate) fn all_agents(&self) -> impl Iterator<Item = &FleetAgent> {
+        self.agents.iter().chain(&self.invited)
+    }
+
+    /// Moves the agents for which `is_invited` returns true into [`Fleet::invited`], and the rest
+    /// into [`Fleet::agents`]. An agent counts as invited until it has joined.
+    pub fn set_invited(&mut self, is_invited: impl Fn(&FleetAgent) -> bool) {
+        self.agents.append(&mut self.invited);
+        self.agents.sort_by_key(FleetAgent::is_built_in);
+        (self.invited, self.agents) = self.agents.drain(..).partition(is_invited);
+    }
+
+    /// Removes an agent, along with all references to it in targets and groups. Returns whether the
+    /// agent existed. If no agent remains, the built-in agent takes over. A target's quorum
+    /// (`down_when`) is lowered if it exceeds the number of remaining agents.
+    ///
+    /// # Errors
+    ///
+    /// Fails if this is the only agent of a target or group, or if it is the built-in agent and
+    /// there is no other. The fleet is then left unchanged.
+    pub fn remove_agent(&mut self, name: &Name) -> Result<bool, String> {
+        if let Some((reason, remedy)) = self.need_for(name) {
+            return Err(format!("{reason}: {remedy}"));
+        }
+
+        for agents in self.targets.iter_mut().filter_map(|target| target.agents.as_mut()) {
+            agents.retain(|agent| agent != name);
+        }
+        for group in &mut self.groups {
+            group.agents.retain(|agent| agent != name);
+        }
+        self.inherit_group_agents();
+
+        self.agents.retain(|agent| !agent.is_implied);
+        let count_before = self.agents.len();
+        self.agents.retain(|agent| agent.name != *name);
+        let existed = self.agents.len() < count_before;
+        if existed && self.agents.is_empty() {
+            self.agents.push(FleetAgent::built_in());
+        }
+        for target in &mut self.targets {
+            let agent_count = target.probers().map_or(self.agents.len(), <[Name]>::len);
+            if let Some(DownWhen::AtLeast(quorum)) = &mut target.settings.down_when {
+                *quorum = (*quorum).min(agent_count.max(1) as u32);
+            }
+        }
+        Ok(existed)
+    }
+
+    /// Returns why `agent` can't be removed and how to change that, or `None` if it can be.
+    pub(crate) fn need_for(&self, agent: &Name) -> Option<(String, String)> {
+        let only_agent = std::slice::from_ref(agent);
+        let targets = self.targets.iter().filter(|it| it.agents.as_deref() == Some(only_agent));
+        let mut names: Vec<String> = targets.map(|target| target.name.to_string()).collect();
+        let groups = self.groups.iter().filter(|group| group.agents == only_agent);
+        names.extend(groups.map(|group| format!("{GROUP}{}", group.name)));
+        if !names.is_empty() {
+            let command = hint::manager("set NAME agents=AGENT");
+            let remedy = format!("first choose another agent, with: {command}");
+            return Some((format!("only {agent} probes {}", names.join(", ")), remedy));
+        }
+        let is_only_agent =
+            matches!(&self.agents[..], [only] if only.name == *agent && !only.is_implied);
+        let remedy = format!("let another one join first, with {}", hint::manager("invite NAME"));
+        (is_only_agent && agent.as_str() == BUILT_IN)
+            .then(|| (format!("{agent} is the only agent"), remedy))
+    }
+
+    /// Returns the target's settings, falling back to the fleet's `defaults`.
+    fn settings_of(&self, target: &FleetTarget) -> Settings {
+        target.effective_settings(self.defaults.settings)
+    }
+
+    /// Converts a target to the form that is sent to agents. All defaults are filled in, and an
+    /// inherited timeout is capped at the target's interval.
+    ///
+    /// Environment variables are not expanded, so a check that needs one is disabled.
+    pub fn resolved(&self, target: &FleetTarget) -> Target {
+        self.resolved_in(target, &|_| None)
+    }
+
+    /// Converts a target to the form that is sent to agents, with all defaults filled in and its
+    /// variables expanded from `environment`. The timeout is capped at the interval.
+    pub(crate) fn resolved_in(&self, target: &FleetTarget, environment: Environment<'_>) -> Target {
+        let settings = self.settings_of(target);
+        let interval = settings.interval.unwrap_or(INTERVAL_DEFAULT);
+        let mut resolved = ProbeSettings {
+            kind: target.kind.clone(),
+            interval,
+            timeout: TIMEOUT_DEFAULT,
+            // Don't retry a port that is expected to be closed.
+            retries: match target.want {
+                Want::Open => settings.retries.unwrap_or(RETRIES_DEFAULT),
+                Want::Refused | Want::Closed => 0,
+            },
+            family: target.family,
+            want: target.want,
+            script: Script::default(),
+            recheck: self.recheck_of(target),
+        };
+        target.exchange.apply_to(&mut resolved, &target.address, environment);
+        let default_timeout =
+            if resolved.has_exchange() { SCRIPT_TIMEOUT } else { TIMEOUT_DEFAULT };
+        resolved.timeout = settings.timeout.unwrap_or(default_timeout).min(interval);
+        Target::new(target.name.clone(), target.address.clone(), resolved)
+    }
+
+    /// Returns the targets assigned to `agent`, in their [resolved](Fleet::resolved) form.
+    #[cfg(test)]
+    pub(crate) fn targets_for(&self, agent: &Name) -> Vec<Target> {
+        self.resolve_all(self.probed_by(agent), &|_| None).collect()
+    }
+
+    /// Returns the configuration of `agent`: its targets that are not paused, with their variables
+    /// expanded.
+    #[cfg(test)]
+    pub(crate) fn targets_to_send(
+        &self,
+        agent: &Name,
+        environment: Environment<'_>,
+    ) -> Vec<Target> {
+        self.resolve_all(self.probed_by(agent).filter(|target| !target.paused), environment)
+            .collect()
+    }
+
+    /// Like [`Fleet::resolved_in`] for each of `entries`. Targets with equal settings share them.
+    pub(crate) fn resolve_all<'f>(
+        &self,
+        entries: impl Iterator<Item = &'f FleetTarget>,
+        environment: Environment<'_>,
+    ) -> impl Iterator<Item = Target> {
+        let mut interner = SettingsInterner::default();
+        entries.map(move |entry| {
+            let mut target = self.resolved_in(entry, environment);
+            interner.intern(&mut target);
+            target
+        })
+    }
+
+    /// Returns the targets that `agent` probes, in file order.
+    pub fn probed_by(&self, agent: &Name) -> impl Iterator<Item = &FleetTarget> {
+        self.targets.iter().filter(|target| target.probed_by(agent))
+    }
+
+    /// Returns the path of the agent's key file as written in the fleet file, falling back to the
+    /// one in `defaults`. The built-in agent has no key.
+    pub fn key_file_of<'a>(&'a self, agent: &'a FleetAgent) -> Option<&'a str> {
+        if agent.is_built_in() {
+            return None;
+        }
+        agent.key_file.as_deref().or(self.defaults.key_file.as_deref())
+    }
+
+    /// Returns a warning if the fleet has targets but no agent to probe them.
+    pub fn no_agent_warning(&self) -> Option<String> {
+        let is_unprobed = self.agents.is_empty() && !self.targets.is_empty();
+        is_unprobed.then(|| "there is no agent to probe the targets".to_string())
+    }
+
+    /// Like [`Fleet::no_agent_warning`], but also warns about individual targets that no agent
+    /// probes. This happens if a target's `agents` list is empty, or names only agents that have
+    /// yet to join.
+    pub(crate) fn unprobed_warning(&self) -> Option<String> {
+        const NAMED_MAX: usize = 20;
+        if self.agents.is_empty() {
+            return self.no_agent_warning();
+        }
+        let is_probed =
+            |it: &FleetTarget| self.agents.iter().any(|agent| it.probed_by(&agent.name));
+        let unprobed = self.targets.iter().filter(|target| !target.paused && !is_probed(target));
+        let names: Vec<&str> = unprobed.map(|target| target.name.as_str()).collect();
+        let list = format_list(&names, NAMED_MAX);
+        (!names.is_empty()).then(|| format!("there is no agent to probe {list}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn targets_without_an_agent_are_named() {
+        let text = r#"{"local":true,"agents":[{"name":"attic","dials_in":true}],"targets":[
+            {"name":"db","address":"db:1","agents":[]},
+            {"name":"nas","address":"nas:1","agents":["attic"]},
+            {"name":"web","address":"web:1"}]}"#;
+        let mut fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        assert_eq!(fleet.unprobed_warning().unwrap(), "there is no agent to probe db");
+        fleet.set_invited(|agent| !agent.is_built_in());
+        assert_eq!(fleet.unprobed_warning().unwrap(), "there is no agent to probe db, nas");
+        fleet.targets.drain(..2);
+        assert_eq!(fleet.unprobed_warning(), None);
+    }
+}

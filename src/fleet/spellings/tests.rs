@@ -1,0 +1,491 @@
+//! Tests that each spelling means the same as the canonical form, and survives edits.
+
+use crate::fleet::edit::{Section, Selector, Setting};
+use crate::fleet::{Fleet, KeyRule, parse_fleet};
+use crate::manager::command::add::{add_rows, parse_typed_targets};
+use crate::sys::clock::simulated::SeededRng;
+
+fn parse(text: &str) -> Fleet {
+    parse_fleet(text.as_bytes(), KeyRule::Waived).expect(text)
+}
+
+/// Histories are recorded under these names, so no row may ever change.
+#[test]
+fn derived_names_and_titles_are_frozen() {
+    for (members, name, title) in [
+        (r#""host": "db.lan", "port": 5432"#, "db.lan-5432", None),
+        (r#""ip": "10.0.0.7""#, "10.0.0.7-ping", None),
+        (r#""ip": "::1", "port": 22"#, "ip6--1-22", None),
+        (r#""host": "[fd00::7]", "port": "22""#, "fd00--7-22", None),
+        (r#""address": "dns://10.0.0.1/example.org""#, "10.0.0.1-dns", None),
+        (r#""heartbeat": "1d""#, "heartbeat-1d", None),
+        (r#""name": "", "host": "h:1""#, "h-1", None),
+        (r#""name": "-nas", "address": "h:1""#, "-nas", None),
+        (r#""name": "Web Server", "address": "h:1""#, "Web-Server", Some("Web Server")),
+        (r#""name": "Web Server", "ip": "h", "title": "Shop""#, "Web-Server", Some("Shop")),
+        (r#""name": "API (prod)", "host": "h""#, "API-prod", Some("API (prod)")),
+        (r#""name": "DNS 8.8.4.4", "host": "h""#, "DNS-8.8.4.4", Some("DNS 8.8.4.4")),
+        (r#""name": "Küche", "host": "h""#, "Kueche", Some("Küche")),
+        (r#""name": "Сервер 1", "host": "h", "port": 22"#, "h-22", Some("Сервер 1")),
+        (r#""name": "a\u001bb", "host": "h""#, "a-b", Some("a b")),
+    ] {
+        let target = &parse(&format!("[{{{members}}}]")).targets[0];
+        assert_eq!((target.name.as_str(), target.title.as_deref()), (name, title), "{members}");
+    }
+}
+
+#[test]
+fn what_is_ambiguous_or_unknown_is_refused_with_its_position_and_a_remedy() {
+    for (text, expected) in [
+        (r#"{"servers": [], "targets": []}"#, r#"1:17: "targets" and "servers" are two"#),
+        (r#"[{"host": "h", "ip": "::1"}]"#, r#"1:16: [0]: "ip" and "host" are two"#),
+        (r#"[{"ip": "h", "paused": true, "enabled": false}]"#, "two spellings"),
+        (r#"{"comment": "a", "description": "a"}"#, "two spellings"),
+        (r#"[{"ip": "h:1", "type": "tcp", "protocol": "tcp"}]"#, "two spellings"),
+        (r#"[{"ip": "h", "ip": "i"}]"#, "given twice"),
+        (r#"{"retries": 1, "defaults": {"retries": 1}}"#, "also at the top"),
+        (r#"[{"address": "h:1", "port": 2}]"#, r#"port 1, but "port" is 2"#),
+        (r#"[{"address": "h"}]"#, r#"HOST:PORT such as "h:443", or "ping://h""#),
+        (r#"[{"port": 1}]"#, r#""address" is missing"#),
+        (r#"{"hosts": [{"ip": "h", "port": 0}]}"#, "1:32: hosts[0].port: expected"),
+        (r#"[{"ip": "h", "port": "65536"}]"#, "from 1 to 65535"),
+        (r#"[{"ip": "10.0.0.256", "port": 1}]"#, "expected a host name"),
+        (r#"[{"ip": "h", "type": "tcp"}]"#, r#"needs a host and a "port""#),
+        (r#"[{"ip": "h", "port": 53, "type": "udp"}]"#, "UDP can't be checked"),
+        (r#"[{"ip": "h", "enabled": "no"}]"#, "expected true or false"),
+        (r#"[{"url": "h:80"}]"#, "with its scheme"),
+        (r#"[{"address": "h/health"}]"#, "with its scheme"),
+        (r#"[{"url": "htps://h:1"}]"#, "did you mean https://"),
+        (r#"[{"url": "http://h", "host": "h"}]"#, "gives the address too"),
+        (r#"[{"host": "h", "script": "ssh"}]"#, "needs a port"),
+        (r#"[{"address": "h", "tls": true}]"#, "needs a port"),
+        (r#"[{"host": "h", "type": "printer"}]"#, "or a preset"),
+        (r#"[{"host": "h", "port": 7, "type": "ping"}]"#, "a ping has no port"),
+        (r#"[{"address": "h:1", "type": "icmp"}]"#, "a ping has no port"),
+        (r#"[{"url": "ping://h", "port": 7}]"#, "has no port"),
+        (r#"[{"url": "http://h", "port": 8080}]"#, "means port 80"),
+        (r#"[{"url": "http://h", "type": "https"}]"#, "contradicts"),
+        (r#"[{"url": "imap://h", "type": "imaps"}]"#, "contradicts"),
+        (r#"[{"url": "http://h", "type": "ping"}]"#, "contradicts"),
+        (r#"[{"url": "ping://h", "type": "ssh"}]"#, "contradicts"),
+        (r#"[{"url": "http://h/a", "script": "http"}]"#, "options in its place"),
+        (r#"[{"ip": "h", "type": "ssh", "script": "ftp"}]"#, r#"the type already sets "script""#),
+        (r#"[{"url": "imaps://h", "tls": "starttls"}]"#, r#"already sets "tls""#),
+        (r#"[{"url": "https://h", "tls": false}]"#, r#"already sets "tls""#),
+        (r#"[{"url": "http://h", "want": "closed"}]"#, "requires an open port"),
+        (r#"[{"url": "redis://:hunter2@h"}]"#, "only HTTP checks use a password"),
+        (r#"[{"url": "postgres://h/db?password=hunter2"}]"#, "remove it from the URL"),
+        (r#"[{"url": "http://me:hunter2@h/?key=hunter2", "script": "ssh"}]"#, "already sets"),
+        (r#"[{"url": "ssh://h", "password": "hunter2"}]"#, "needs an http"),
+        (r#"[{"address": "h:1", "status": "active"}]"#, "needs an http"),
+        (r#"[{"address": "h:443", "status": 200}]"#, "needs an http"),
+        (r#"[{"ip": "h", "type": "mysql", "user": "me"}]"#, r#"a database's "script""#),
+        (r#"[{"heartbeat": "1d", "status": 200}]"#, r#"unknown key "status""#),
+        (r#"[{"url": "http://h:0", "status": 200}]"#, "[0].url"),
+        (r#"[{"url": "http://h", "status": "active"}]"#, "1:32: [0].status: expected"),
+        (r#"[{"url": "http://h", "status": "200,204"}]"#, "[0].status: expected"),
+        (r#"[{"url": "http://h", "json.ok": true}]"#, r#"did you mean "json"?"#),
+        (r#"[{"url": "http://h", "body": "a", "body": "b"}]"#, "given twice"),
+        (r#"[{"url": "http://h/a", "path": "/b"}]"#, "the URL has a path too"),
+        (r#"[{"url": "http://h?key=hunter2", "path": "/b"}]"#, "the URL has a path too"),
+        (r#"[{"url": "http://me:a@h", "password": "hunter2"}]"#, "has a password too"),
+        (r#"[{"url": "http://me:a@h", "headers": {"authorization": "hunter2"}}]"#, "a login sets"),
+        (r#"[{"url": "http://h", "user": "hunter2"}]"#, r#"requires "password""#),
+        (r#"[{"url": "http://h", "password": "hunter2"}]"#, r#"requires "user""#),
+        (r#"[{"url": "http://h", "method": "POST", "body": "hunter2"}]"#, "request_body"),
+        (r#"[{"url": "http://h", "method": "POST", "body": "a"}]"#, r#"add "request_body": """#),
+        (r#"[{"url": "http://h", "method": "PUT", "json": {"a": "hunter2"}}]"#, "request_body"),
+        (r#"[{"url": "http://h", "method": "PATCH", "body": {"a": 1}}]"#, "request_body"),
+        (r#"[{"url": "http://h", "method": "HEAD", "body": "a"}]"#, "has no body"),
+        (r#"[{"ip": "h:1", "script": {"preset": "http", "method": "POST"}, "body": "a"}]"#, "send"),
+        (r#"[{"ip": "h:1", "script": {"preset": "http", "body": "a"}, "method": "HEAD"}]"#, "HEAD"),
+        (r#"[{"ip": "h:1", "script": {"preset": "http", "body": "a"}, "body": "a"}]"#, "also in"),
+        (r#"[{"ip": "h", "tags": "a,b"}]"#, "expected a list"),
+        (r#"[{"ip": "h", "depends_on": "b"}]"#, "1:28: targets[0].depends_on"),
+        (r#"{"alerts": [{"name": "a", "run": "/bin/notify"}]}"#, "expected a list"),
+        (r#"[{"ip": "h", "retries": "many"}]"#, "expected a whole number"),
+        (r#"[{"ip": "h", "retry_interval": 5000}]"#, r#"write "5000ms""#),
+        (r#"{"monitors": []}"#, r#"did you mean "targets"?"#),
+        (r#"{"checks": []}"#, r#"did you mean "targets"?"#),
+        (r#"{"agents": [{"name": "a", "address": "h:1", "url": "http://h"}]}"#, "unknown key"),
+        (r#"{"timeout": "2000"}"#, r#"write "2000ms""#),
+        ("[,]", "not valid JSON"),
+        (r#"["h:1",,]"#, "not valid JSON"),
+        ("[\"h:1\", // web\n]", "does not allow comments"),
+        (r#"[{"ip": "h",}, {"ip": "h"},]"#, "1:16: targets[1].name"),
+        (r#"{"hosts": [], "ports": [22]}"#, "give each target its own"),
+        (r#"[{"ip": "h", "ports": [22]}]"#, "one target for each"),
+        (r#"{"interval": 5000}"#, r#"write "5000ms""#),
+        (r#"{"interval": 3601}"#, "up to 3600"),
+        (r#"{"interval": 0.5}"#, "1 to 3600 seconds"),
+        (r#"{"interval": 99, "timeout": 61}"#, "up to 60"),
+        (r#"{"timeout": 0}"#, "1 to 60 seconds"),
+        (r#"{"timeout": 11}"#, "1:13: defaults.timeout: the timeout is longer"),
+        (r#"[{"heartbeat": "1d", "interval": 5}]"#, r#"unknown key "interval""#),
+        (r#"[{"address": "heartbeat:1d", "timeout": 5}]"#, r#"unknown key "timeout""#),
+        (r#"[{"ip": "h", "prot": 1}]"#, r#"did you mean "port"?"#),
+        (r#"[{"ip": "h", "host_name": "i"}]"#, r#"did you mean "host"?"#),
+        (r#"{"checkIntervalSeconds": 5}"#, r#"did you mean "interval"?"#),
+        (r#"[{"ip": "h"}, {"host": "h"}]"#, r#"1:15: targets[1].name: "h-ping" is already"#),
+        (r#"{"hosts": ["a-b h:1", {"name": "a b", "ip": "i"}]}"#, "1:32: targets[1].name"),
+    ] {
+        let problems = parse_fleet(text.as_bytes(), KeyRule::Waived).expect_err(text);
+        assert_eq!(problems.len(), 1, "{problems:?}");
+        assert!(problems[0].to_string().contains(expected), "{text}: {}", problems[0]);
+        assert!(!problems[0].text.contains("hunter2"), "{}", problems[0]);
+    }
+}
+
+/// Returns the end of the hint about `text`, from where it says `start`.
+fn hint(text: &str, start: &str) -> String {
+    let problems = parse_fleet(text.as_bytes(), KeyRule::Waived).expect_err(text);
+    let mut hints = problems.iter().filter_map(|it| Some(&it.text[it.text.find(start)?..]));
+    hints.next().unwrap_or_else(|| panic!("{text}: {problems:?}")).to_string()
+}
+
+/// The options of an HTTP check. Those in one group are given together or not at all.
+const HTTP_OPTIONS: [&[&str]; 9] = [
+    &[r#""method": "PUT""#, r#""request_body": "hunter2 ${env:A}""#],
+    &[r#""path": "/a?token=hunter2""#],
+    &[r#""headers": {"X-Key": "hunter2", "Accept": "${A}"}"#],
+    &[r#""user": "me""#, r#""password": "hunter2""#],
+    &[r#""status": ["2xx", 401]"#],
+    &[r#""body": "a""#, r#""body_absent": "b""#],
+    &[r#""json": {"db.ok": true}"#],
+    &[r#""json_tests": {"n": {"max": 1}}"#],
+    &[r#""redirects": "none""#],
+];
+
+#[test]
+fn an_option_gives_the_same_target_beside_and_inside_script() {
+    for seed in 1..=crate::sim::runs(1000) {
+        let rng = &mut SeededRng::new(seed);
+        let chosen = HTTP_OPTIONS.into_iter().filter(|_| rng.once_in(2));
+        let options: Vec<String> = chosen.flatten().map(ToString::to_string).collect();
+        let with_script = |options: &[String]| {
+            let script = object(&[&[r#""preset": "https""#.to_string()], options].concat());
+            format!(r#""address": "h:443", "script": {script}"#)
+        };
+        let long_form = parse(&format!("[{{{}}}]", with_script(&options)));
+
+        let (inside, beside): (Vec<_>, Vec<_>) =
+            options.iter().cloned().partition(|_| rng.once_in(2));
+        for (check, mut members) in [
+            (r#""url": "https://h/""#.to_string(), options.clone()),
+            (r#""host": "h", "type": "https""#.to_string(), options.clone()),
+            (r#""address": "h:443", "script": "https""#.to_string(), options.clone()),
+            (with_script(&inside), beside),
+        ] {
+            members.insert(rng.below(members.len() as u64 + 1) as usize, check);
+            let text = format!("[{}]", object(&members));
+            assert_eq!(parse(&text), long_form, "seed {seed}: {text}");
+        }
+    }
+}
+
+#[test]
+fn what_only_resembles_a_refused_combination_is_accepted() {
+    for members in [
+        r#""url": "http://me@h", "password": "a""#,
+        r#""url": "http://h", "user": "token", "password": """#,
+        r#""url": "http://h", "method": "POST", "request_body": "", "body": "a""#,
+        r#""url": "http://h", "method": "POST", "status": 201"#,
+        r#""url": "http://h", "method": "GET", "json": {"a": 1}"#,
+        r#""ip": "h:1", "script": {"preset": "http", "method": "POST", "body": "a", "user": "b"}"#,
+    ] {
+        parse(&format!("[{{{members}}}]"));
+    }
+}
+
+#[test]
+fn a_single_name_is_a_list() {
+    let file = r#"{"agents": [{"name": "pi", "dials_in": true, "anchors": <"a">}],
+        "groups": [{"name": "g", "agents": <"pi">}], "page": {"hide": <"b*">},
+        "targets": ["a h:1", {"name": "b", "ip": "h", "group": "g",
+                                "depends_on": <"a">, "tags": <"t">, "agents": <"pi">}],
+        "maintenance": [{"targets": <"a">, "weekly": "Sun 02:00-03:00"}],
+        "alerts": [{"name": "m", "smtp": "smtp://h", "from": "a@h.example", "to": <"b@h.example">,
+                    "on": <"down">, "targets": <"group:g">}]}"#;
+    assert_eq!(
+        parse(&file.replace(['<', '>'], "")),
+        parse(&file.replace('<', "[").replace('>', "]"))
+    );
+}
+
+#[test]
+fn alerts_of_the_wrong_shape_get_a_valid_receiver() {
+    for (text, expected) in [
+        (r#"{"alert": "https://ntfy.sh/hunter2"}"#, r#""body": "ntfy""#),
+        (r#"{"alerts": ["https://hooks.slack.com/hunter2"]}"#, r#""body": "slack""#),
+        (r#"{"alerts": {"webhook": "https://h/hunter2"}}"#, r#"URL" }"#),
+        (r#"{"alerts": [{"name": "a", "url": "https://h/"}]}"#, "webhook"),
+        (r#"{"notify": {"email": "me@example.org"}}"#, "smtp"),
+        (r#"[{"ip": "h", "alert": "https://ntfy.sh/a"}]"#, "ntfy"),
+    ] {
+        let example = hint(text, "\"alerts\": [");
+        assert!(example.contains(expected) && !example.contains("hunter2"), "{example}");
+        assert_eq!(parse(&format!("{{{example}}}")).alerts.len(), 1);
+    }
+    let other_mistake = br#"{"alerts": [{"name": "a", "run": ["/n"], "repeat": 0}]}"#;
+    assert_eq!(parse_fleet(other_mistake, KeyRule::Waived).unwrap_err().len(), 1);
+}
+
+#[test]
+fn an_edit_of_a_check_leaves_nothing_of_its_old_url() {
+    for check in [r#""http://me:old@h/""#, r#""http://h/", "user": "me", "password": "old""#] {
+        let original =
+            format!(r#"{{"targets": [{{"name": "a", "url": {check}, "interval": 300,}},]}}"#);
+        let before = parse(&original);
+        for setting in ["password=new", "password=", "script=", "address=http://me:new@h/"] {
+            let mut edited = before.clone();
+            edited
+                .set(&before.selector("a"), &Setting::parse_all(&[setting]).unwrap(), None)
+                .unwrap();
+            let text = edited.to_json_as_written(original.as_bytes(), &before);
+            assert!(!text.contains("old") && text.contains("300"), "{text}");
+            assert_eq!(parse(&text).to_json(), edited.to_json());
+        }
+    }
+}
+
+#[test]
+fn commas_in_strings_are_no_trailing_commas() {
+    assert_eq!(parse(r#"{"comment": ",] \",} \\", }"#).comment.unwrap(), r#",] ",} \"#);
+}
+
+#[test]
+fn a_random_address_in_an_object_gives_the_same_target_as_add() {
+    const SCHEMES: [&str; 12] = [
+        "",
+        "http://",
+        "HTTPS://",
+        "https://me:p%40,w@",
+        "tcp://",
+        "tls://",
+        "imaps://",
+        "postgres://me@",
+        "ping://",
+        "dns://",
+        "snmp://",
+        "htps://",
+    ];
+    for seed in 1..=crate::sim::runs(2000) {
+        let rng = &mut SeededRng::new(seed);
+        let scheme = *rng.one_of(&SCHEMES);
+        let host = *rng.one_of(&["h", "10.0.0.7", "[fd00::7]", "bücher.example"]);
+        let port = *rng.one_of(&["", ":443", ":8080", ":0"]);
+        let path = *rng.one_of(&["", "", "/", "/example.org", "/a?b=c,d#e"]);
+        let address = format!("{scheme}{host}{port}{path}");
+        let key = *rng.one_of(&["address", "host", "ip", "url"]);
+        if address == host || (key == "url" && scheme.is_empty()) {
+            continue;
+        }
+
+        let mut added = Fleet::default();
+        add_rows(&mut added, &parse_typed_targets(&[format!("a={address}")]));
+        let text = format!(r#"[{{"name": "a", "{key}": "{address}"}}]"#);
+        let loaded = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap_or_default();
+        assert_eq!(loaded.to_json(), added.to_json(), "seed {seed}: {text}");
+    }
+}
+
+#[test]
+fn an_edited_target_keeps_the_spelling_of_its_other_keys() {
+    let original = r#"[{"name": "Web Server", "host": "h", "port": "80", "interval": 5}]"#;
+    let before = parse(original);
+    let mut edited = before.clone();
+    edited.set(&before.selector("Web-Server"), &[Setting::new("slow", "1s")], None).unwrap();
+    assert_eq!(
+        edited.to_json_as_written(original.as_bytes(), &before).trim_end(),
+        r#"[ { "name": "Web Server", "host": "h", "port": "80", "interval": 5, "slow": "1s" } ]"#
+    );
+}
+
+/// Members of an object in their canonical form, followed by other spellings. `#` stands for the
+/// number of the target.
+type Spellings = &'static [&'static str];
+
+const NAMES_AND_ADDRESSES: &[Spellings] = &[
+    &[
+        r#""name": "h#-80", "address": "h#:80""#,
+        r#""address": "h#:80""#,
+        r#""host": "h#", "port": 80"#,
+        r#""port": "80", "address": "h#", "type": "tcp""#,
+    ],
+    &[
+        r#""name": "h#-ping", "address": "ping://h#""#,
+        r#""host": "h#""#,
+        r#""ip": "h#""#,
+        r#""address": "h#", "type": "ICMP""#,
+        r#""url": "ping://h#", "type": "ping""#,
+    ],
+    &[
+        r#""name": "h#-443", "address": "h#:443", "script": { "preset": "https", "path": "/a" }"#,
+        r#""address": "https://h#/a""#,
+        r#""url": "https://h#/a", "type": "http""#,
+        r#""host": "https://h#/a", "port": 443, "protocol": "tcp""#,
+        r#""url": "https://h#", "path": "/a""#,
+        r#""address": "h#:443", "script": "https", "path": "/a""#,
+    ],
+    &[
+        r#""name": "h#-993", "address": "h#:993", "tls": true, "script": "imap""#,
+        r#""url": "imaps://h#""#,
+        r#""url": "tls://h#:993", "script": "imap""#,
+        r#""url": "imap://h#:993", "tls": true"#,
+        r#""address": "h#", "type": "imaps""#,
+        r#""host": "h#", "port": 993, "type": "IMAP""#,
+        r#""address": "h#:993", "type": "tcp", "tls": true, "script": "imap""#,
+    ],
+    &[
+        r#""name": "Web-#", "title": "Web #", "address": "[::1]:65535""#,
+        r#""name": "Web #", "ip": "::1", "port": 65535, "protocol": "TCP""#,
+        r#""name": "Web #", "address": "[::1]:65535""#,
+    ],
+];
+const TARGET_SETTINGS: &[Spellings] = &[
+    &[r#""interval": "1h""#, r#""interval": 3600"#, r#""interval": "3600""#],
+    &[r#""timeout": "2s500ms""#, r#""timeout": 2.5"#, r#""timeout": "2.5""#],
+    &[r#""retries": 3"#, r#""retries": "3""#],
+    &[r#""retry_interval": "2s""#, r#""retry_interval": 2"#, r#""retry_interval": "2""#],
+    &[r#""tags": ["a"]"#, r#""tags": "a""#],
+    &[r#""comment": "a""#, r#""description": "a""#],
+];
+const PAUSES: &[Spellings] =
+    &[&[r#""paused": true"#, r#""enabled": false"#], &[r#""paused": false"#, r#""enabled": true"#]];
+const FLEET_SETTINGS: &[Spellings] = &[
+    &[r#""comment": "b""#, r#""description": "b""#],
+    &[r#""page": { "url": "https://h/" }"#, r#""page": { "url": "https://h/", }"#],
+    &[
+        r#""defaults": { "interval": "1m30s", "timeout": "1m", "retries": 2 }"#,
+        r#""defaults": { "interval": 90, "timeout": 60, "retries": 2 }"#,
+        r#""interval": 90, "timeout": 60, "retries": "2""#,
+        r#""interval": "90s", "defaults": { "timeout": 60, "retries": 2 }"#,
+    ],
+];
+const TARGET_EDITS: [&str; 11] = [
+    "tags=a,b",
+    "script=",
+    "address=http://i/#",
+    "name=new#",
+    "title=",
+    "title=T",
+    "address=i:#1",
+    "interval=7s",
+    "paused=",
+    "comment=",
+    "slow=1s",
+];
+const FLEET_EDITS: [&str; 5] =
+    ["page.title=T", "defaults.interval=2m", "defaults.retries=", "defaults.slow=1s", "comment=c"];
+
+/// A list of JSON members or values, both in the canonical form and as somebody may write it.
+#[derive(Default)]
+struct Twins {
+    canonical: Vec<String>,
+    written: Vec<String>,
+}
+
+impl Twins {
+    fn push(&mut self, spellings: Spellings, rng: &mut SeededRng) {
+        self.canonical.push(spellings[0].to_string());
+        self.written.push(rng.one_of(spellings).to_string());
+    }
+
+    fn some_of(settings: &[Spellings], rng: &mut SeededRng) -> Twins {
+        let mut members = Twins::default();
+        for spellings in settings {
+            if rng.once_in(2) {
+                members.push(spellings, rng);
+            }
+        }
+        members
+    }
+}
+
+fn object(members: &[String]) -> String {
+    format!("{{ {} }}", members.join(", "))
+}
+
+fn random_targets(rng: &mut SeededRng) -> Twins {
+    let mut targets = Twins::default();
+    targets.push(&[r#"{ "name": "nas", "address": "nas:445" }"#, r#""nas nas:445""#], rng);
+    for number in ["1", "2", "3", "4"] {
+        let mut members = Twins::some_of(TARGET_SETTINGS, rng);
+        members.push(rng.one_of::<Spellings>(NAMES_AND_ADDRESSES), rng);
+        members.push(rng.one_of::<Spellings>(PAUSES), rng);
+        targets.canonical.push(object(&members.canonical).replace('#', number));
+        targets.written.push(object(&members.written).replace('#', number));
+    }
+    targets
+}
+
+/// Makes a random edit. `untouched` has the text of each target that no edit has changed yet.
+fn edit(fleet: &mut Fleet, untouched: &mut Vec<Option<String>>, step: u32, rng: &mut SeededRng) {
+    let index = rng.below(fleet.targets.len() as u64) as usize;
+    match rng.below(5) {
+        0 => {
+            fleet.targets.remove(index);
+            untouched.remove(index);
+        }
+        1 => {
+            fleet.targets.push(format!("added{step} h:1").parse().unwrap());
+            untouched.push(None);
+        }
+        2 => {
+            let settings = Setting::parse_all(&[rng.one_of(&FLEET_EDITS)]).unwrap();
+            fleet.set(&Selector::new(Section::Fleet, "fleet"), &settings, None).unwrap();
+        }
+        _ => {
+            let setting = rng.one_of(&TARGET_EDITS).replace('#', &step.to_string());
+            let target = fleet.selector(fleet.targets[index].name.as_str());
+            fleet.set(&target, &Setting::parse_all(&[setting]).unwrap(), None).unwrap();
+            untouched[index] = None;
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn a_random_spelling_equals_the_canonical_form_before_and_after_random_edits() {
+    for seed in 1..=crate::sim::runs(500) {
+        let rng = &mut SeededRng::new(seed);
+        let targets = random_targets(rng);
+        let mut top_level = Twins::some_of(FLEET_SETTINGS, rng);
+        let mut key = *rng.one_of(&["targets", "servers", "services", "hosts"]);
+        let comma = *rng.one_of(&["", ","]);
+        let mut text = format!("[{}{comma}]", targets.written.join(", "));
+        if top_level.written.is_empty() && rng.once_in(2) {
+            key = "";
+        } else {
+            top_level.written.push(format!(r#""{key}": {text}"#));
+            text = object(&top_level.written);
+        }
+        top_level.canonical.push(format!(r#""targets": [{}]"#, targets.canonical.join(", ")));
+        let mut fleet = parse(&object(&top_level.canonical));
+        assert_eq!(parse(&text), fleet, "seed {seed}: {text}");
+
+        let mut untouched: Vec<_> = targets.written.into_iter().map(Some).collect();
+        for step in 1..=4 {
+            edit(&mut fleet, &mut untouched, step, rng);
+            text = fleet.to_json_as_written(text.as_bytes(), &parse(&text));
+            assert_eq!(parse(&text), parse(&fleet.to_json()), "seed {seed}: {text}");
+            for kept in untouched.iter().flatten().map(String::as_str).chain([key]) {
+                assert!(text.contains(kept), "seed {seed}: {kept} is not in {text}");
+            }
+        }
+    }
+}
+
+#[test]
+fn defaults_at_the_top_stay_there() {
+    let original = r#"{"interval": 30, "timeout": 5, "servers": []}"#;
+    let before = parse(original);
+    let mut edited = before.clone();
+    let settings = Setting::parse_all(&["timeout=2s", "retries=3"]).unwrap();
+    edited.set(&Selector::new(Section::Defaults, "defaults"), &settings, None).unwrap();
+    let text = edited.to_json_as_written(original.as_bytes(), &before);
+    assert_eq!(
+        text.split_whitespace().collect::<String>(),
+        r#"{"interval":30,"timeout":"2s","defaults":{"retries":3},"servers":[]}"#
+    );
+}

@@ -1,0 +1,846 @@
+//! Reads, validates and updates the fleet file, and checks the key files that it refers to.
+//!
+//! The data directory holds a copy of the last fleet file that was applied, so that a manager can
+//! still start if the file has become invalid. It also holds the catalogue.
+
+pub(crate) mod pins;
+pub(crate) mod webhook_format;
+
+use std::cell::RefCell;
+use std::collections::HashSet;
+use std::io::{self, IsTerminal};
+use std::path::{Path, PathBuf, absolute};
+use std::sync::Arc;
+
+use crate::base::error::{Context, Error, Result};
+use crate::base::secret::Secrecy;
+use crate::base::time_zone::Zone;
+use crate::base::units::format_size;
+use crate::base::{hint, memory, text};
+use crate::config::{FLEET_BYTES_MAX, Problem, Problems, locate_problems};
+use crate::fleet::edit::describe_problem;
+use crate::fleet::{Catalogue, CatalogueFiles, Fleet, KeyRule, WrittenSecrets, parse_fleet};
+use crate::model::Wall;
+use crate::model::maintenance::Maintenance;
+use crate::sys::files::zoneinfo::ZoneLoader;
+use crate::sys::files::{
+    self, Account, FileOperation, KeyFile, KeyHolder, OthersAccess, Owner, StateFile,
+};
+use crate::sys::terminal;
+
+/// Reads the fleet file as its owner. Returns `None` if the file does not exist.
+pub const READ: FileOperation = FileOperation("@read", |path, _| {
+    if !files::exists(path) {
+        // A dangling link is a mistake, and not the place for a new file.
+        files::resolve_link(path).context(|| format!("read {}", path.display()))?;
+        return Ok(None);
+    }
+    files::read_bounded(path, FLEET_BYTES_MAX).map(Some)
+});
+
+/// Replaces the fleet file, running as the file's owner, provided that it still has the expected
+/// content.
+///
+/// The input is the new access of other users (a byte), the length of the expected content (a
+/// little-endian `usize`), that content, and the new content. The output is `None` if the file has
+/// changed in the meantime.
+pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
+    let parts = input.split_first().and_then(|(others, rest)| {
+        let (len, rest) = rest.split_first_chunk()?;
+        Some((*others, rest.split_at_checked(usize::from_le_bytes(*len))?))
+    });
+    let Some((others, (expected, new))) = parts else {
+        return Err(Error::new("expected the old and the new content"));
+    };
+    let others = (others != SAME_ACCESS).then_some(OthersAccess(others));
+    Ok(files::compare_and_replace(path, expected, new, others)?.then(Vec::new))
+});
+
+/// The first byte of the input of [`REPLACE`] if the file is to keep its mode.
+const SAME_ACCESS: u8 = u8::MAX;
+
+/// Maximum number of entries that a warning lists by name.
+const LISTED_ENTRIES_MAX: usize = 8;
+/// The path suffix of the directory that holds the installed service's fleet file.
+const SERVICE_CONFIG_DIR: &str = "etc/tcpmon";
+
+/// The file in the data directory that holds the catalogue.
+const CATALOGUE_FILE: &str = "fleet.catalogue";
+/// The file that holds the parts of the catalogue that would not survive a rollback.
+const SUPPLEMENT_FILE: &str = "fleet.supplement";
+/// The file that holds a copy of the entries that a rollback could prune, although the archive needs them.
+const SUPERSEDED_FILE: &str = "fleet.superseded";
+/// Maximum size of the catalogue file (the history of changes to the fleet). This is enough for
+/// about four million changes.
+const CATALOGUE_BYTES_MAX: usize = 512 << 20;
+/// The file in which earlier releases stored the fleet's edits. It is never modified, but such
+/// a release extends it after a rollback.
+const EDITS_FILE: &str = "fleet.edits";
+const EDITS_BYTES_MAX: usize = 32 << 20;
+
+/// Reads and validates a fleet file, including its key files if `rule` requires them.
+///
+/// # Errors
+///
+/// The error lists every problem on its own line, prefixed with the file's path.
+pub fn check(path: &Path, rule: KeyRule) -> Result<Fleet> {
+    parse_and_check(&read_bytes(path)?, path, effective_key_rule(path, rule))
+}
+
+/// Reads the content of a fleet file, which must exist.
+pub fn read_bytes(path: &Path) -> Result<Vec<u8>> {
+    READ.run(path, b"")?
+        .ok_or_else(|| Error::new(format!("read {}: no such file or directory", path.display())))
+}
+
+/// Returns `KeyRule::Waived` if this process runs as root and another user controls the fleet file
+/// at `path`. Otherwise, returns `rule` unchanged.
+///
+/// Key files are not checked in the first case, because root would have to open paths that the
+/// other user has chosen.
+pub(crate) fn effective_key_rule(path: &Path, rule: KeyRule) -> KeyRule {
+    if Owner::controlling(path).is_some() { KeyRule::Waived } else { rule }
+}
+
+/// Parses and validates `bytes` as the content of the fleet file at `path`. Errors are reported as
+/// by [`check`].
+pub fn parse_and_check(bytes: &[u8], path: &Path, rule: KeyRule) -> Result<Fleet> {
+    find_problems(bytes, path, rule, KeyFiles::Open).map_err(|found| list_problems(path, found))
+}
+
+/// Whether a check opens the key files that its [`KeyRule`] requires.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum KeyFiles {
+    Open,
+    Skip,
+}
+
+/// Like [`parse_and_check`], but returns the problems one by one.
+pub(crate) fn find_problems(
+    bytes: &[u8],
+    path: &Path,
+    rule: KeyRule,
+    key_files: KeyFiles,
+) -> Result<Fleet, Vec<Problem>> {
+    let mut fleet = parse_fleet(bytes, rule)?;
+    fleet.base = base_dir(path).to_path_buf();
+
+    let mut problems = Problems::default();
+    if rule == KeyRule::Required && key_files == KeyFiles::Open {
+        check_key_files(&fleet, &mut problems);
+    }
+    load_zones(&mut fleet, &mut problems);
+    if problems.is_empty() { Ok(fleet) } else { Err(locate_problems(bytes, problems)) }
+}
+
+/// Combines the problems of a fleet file into an error with one line per problem.
+pub(crate) fn list_problems(path: &Path, problems: Vec<Problem>) -> Error {
+    let mut lines = Vec::new();
+    for problem in problems {
+        // If the problem has a position, it starts with `line:column:`. Omit the space in that
+        // case, so that the result reads `path:line:column:`.
+        let space = if problem.line == 0 { " " } else { "" };
+        lines.push(format!("{}:{space}{problem}", path.display()));
+    }
+    Error::from(lines.join("\n"))
+}
+
+/// Reads and validates a fleet file without checking its key files.
+pub fn read(path: &Path) -> Result<Fleet> {
+    check(path, KeyRule::Waived)
+}
+
+/// Applies `change` to a fleet file, creating the file if it does not exist.
+///
+/// If another process modifies the file in the meantime, `change` is called again on the new
+/// content. If the result contains a secret, or a possible secret that is new, other users lose
+/// access to the file.
+///
+/// # Errors
+///
+/// Fails if `change` does, or if the fleet is invalid before or after the change. The file is then
+/// left untouched.
+pub fn change<T>(
+    path: &Path,
+    rule: KeyRule,
+    change: impl FnMut(&mut Fleet) -> Result<T>,
+) -> Result<T> {
+    revise(path, None, rule, change).map(|(output, _)| output)
+}
+
+/// A saved change to a fleet file.
+pub(crate) struct Revision {
+    /// The previous content, or `None` if the file is new.
+    pub before: Option<Vec<u8>>,
+    after: String,
+    /// The access that other users had, if the change has taken it away.
+    withdrawn: Option<OthersAccess>,
+}
+
+impl Revision {
+    /// Restores the previous content and mode. Returns `false` if there was no file, or if another
+    /// process has changed it since.
+    pub(crate) fn undo(&self, path: &Path) -> Result<bool> {
+        let Some(before) = &self.before else { return Ok(false) };
+        replace(path, self.after.as_bytes(), before, self.withdrawn)
+    }
+
+    /// Saves the change again after [`Revision::undo`].
+    pub(crate) fn redo(&self, path: &Path) -> Result<()> {
+        let before = self.before.as_deref().unwrap_or_default();
+        let others = self.withdrawn.and(Some(OthersAccess::NONE));
+        if replace(path, before, self.after.as_bytes(), others)? {
+            return Ok(());
+        }
+        Err(Error::new(format!("another process has changed {}: try again", path.display())))
+    }
+
+    /// Returns whether the change has closed the file to other users.
+    pub(crate) fn made_private(&self) -> bool {
+        self.withdrawn.is_some_and(OthersAccess::can_read)
+    }
+}
+
+/// Like [`change`], but also returns what was saved, or `None` if the fleet is as it was. The
+/// manager whose data directory is `data` keeps its access to the file.
+pub(crate) fn revise<T>(
+    path: &Path,
+    data: Option<&Path>,
+    rule: KeyRule,
+    mut change: impl FnMut(&mut Fleet) -> Result<T>,
+) -> Result<(T, Option<Revision>)> {
+    let mut output = None;
+    let revision = revise_file(path, data, rule, &mut |fleet| {
+        output = Some(change(fleet)?);
+        Ok(())
+    })?;
+    Ok((output.expect("the change has run"), revision))
+}
+
+/// Parses the `text` that an edit would write to `path`, and fails if it has any problem.
+pub(crate) fn check_edited(text: &str, path: &Path, rule: KeyRule) -> Result<Fleet> {
+    if text.len() > FLEET_BYTES_MAX {
+        let limit = format_size(FLEET_BYTES_MAX as u64);
+        return Err(Error::new(format!("{} would be larger than {limit}", path.display())));
+    }
+    let rule = effective_key_rule(path, rule);
+
+    find_problems(text.as_bytes(), path, rule, KeyFiles::Open).map_err(|found| {
+        let lines = found.iter().map(|problem| describe_problem(text, problem));
+        Error::new(lines.collect::<Vec<_>>().join("\n"))
+    })
+}
+
+/// The non-generic part of [`revise`], which is compiled only once.
+fn revise_file(
+    path: &Path,
+    data: Option<&Path>,
+    rule: KeyRule,
+    change: &mut dyn FnMut(&mut Fleet) -> Result<()>,
+) -> Result<Option<Revision>> {
+    loop {
+        let bytes = READ.run(path, b"")?;
+        let before = match &bytes {
+            Some(bytes) => parse_and_check(bytes, path, KeyRule::Waived)?,
+            None => Fleet::default(),
+        };
+        let mut fleet = before.clone();
+        change(&mut fleet)?;
+        // Compare the text, because an entry that was parsed again lacks its derived fields.
+        let mut text = fleet.to_json();
+        let text_before = before.to_json();
+        let access = OthersAccess::of(path);
+        let reader = if access.can_read() { OutsideReader::of(path, data) } else { None };
+        if text == text_before {
+            warn_if_exposed(path, &WrittenSecrets::of(&before), reader);
+            return Ok(None);
+        }
+        if let Some(original) = bytes.as_ref().filter(|bytes| **bytes != text_before.as_bytes()) {
+            text = fleet.to_json_as_written(original, &before);
+        }
+        let after = check_edited(&text, path, rule)?;
+
+        let secrets = WrittenSecrets::of(&after);
+        let added = secrets.added_since(&WrittenSecrets::of(&before));
+        if let Some(reader) = reader {
+            reader.check_addition(path, added)?;
+        }
+        let needs_privacy = secrets.has_certain() || added > Secrecy::None;
+        let others = (needs_privacy && reader.is_none()).then_some(OthersAccess::NONE);
+        let had_acl = files::has_acl(path);
+        if replace(path, bytes.as_deref().unwrap_or_default(), text.as_bytes(), others)? {
+            if had_acl && !files::has_acl(path) {
+                print_notice(&format!(
+                    "warning: {} has lost its ACL, so its mode alone decides who has access; to \
+                     keep its group out, run: chmod g= {0}",
+                    hint::quote(&path.to_string_lossy())
+                ));
+            }
+            let revision =
+                Revision { before: bytes, after: text, withdrawn: others.and(Some(access)) };
+            if !warn_if_exposed(path, &secrets, reader)
+                && revision.made_private()
+                && io::stderr().is_terminal()
+            {
+                print_notice(&format!("other users can no longer read {}", path.display()));
+            }
+            return Ok(Some(revision));
+        }
+    }
+}
+
+/// Runs [`REPLACE`]. Returns `false` if the content is not as `expected`.
+fn replace(path: &Path, expected: &[u8], new: &[u8], others: Option<OthersAccess>) -> Result<bool> {
+    let others = others.map_or(SAME_ACCESS, |access| access.0);
+    let input = [&[others][..], &expected.len().to_le_bytes(), expected, new].concat();
+    Ok(REPLACE.run(path, &input)?.is_some())
+}
+
+/// A manager that can read its fleet file only as long as all users can.
+#[derive(Clone, Copy)]
+enum OutsideReader {
+    /// The installed service, which may get a new user ID at every start.
+    Service,
+    User(Account),
+}
+
+impl OutsideReader {
+    /// Returns the manager that would be locked out if the file at `path` became private.
+    fn of(path: &Path, data: Option<&Path>) -> Option<OutsideReader> {
+        if base_dir(&absolute_path(path)).ends_with(SERVICE_CONFIG_DIR) {
+            return Some(OutsideReader::Service);
+        }
+        // The manager's user is known even while it is stopped, from this record or its directory.
+        let data = data?;
+        let record = last_path_file(data);
+        let used = READ.run(&record, b"").ok().flatten();
+        if used.is_some_and(|used| !is_same_file(Path::new(&*String::from_utf8_lossy(&used)), path))
+        {
+            return None;
+        }
+        let manager = Account::owning(&record).or_else(|| Account::owning(data))?;
+        let file = Account::owning(path)?;
+        // Root's group is usually what `chown -R USER` has left behind.
+        let shares_group = manager.gid == file.gid && manager.gid != 0;
+        let keeps_access = manager.uid == 0 || manager.uid == file.uid || shares_group;
+        (!keeps_access).then_some(OutsideReader::User(manager))
+    }
+
+    /// Refuses an edit that adds too sensitive a secret to the readable file. Secrets that it has
+    /// already only draw a warning, or they would block every edit, even a revocation.
+    fn check_addition(self, path: &Path, added: Secrecy) -> Result<()> {
+        let (limit, what) = match self {
+            OutsideReader::Service => (Secrecy::Credential, "a password or token"),
+            OutsideReader::User(_) => (Secrecy::Secret, "a secret"),
+        };
+        if added < limit {
+            return Ok(());
+        }
+        Err(Error::new(format!(
+            "{} is readable by all users, so it must not contain {what}: {}",
+            path.display(),
+            self.remedy(path)
+        )))
+    }
+
+    fn remedy(self, path: &Path) -> String {
+        let path = path.display();
+        match self {
+            OutsideReader::Service => "write ${NAME} instead, in single quotes, set NAME in the service's \
+                                       environment (with systemd, in /etc/default/tcpmon-manager, with \
+                                       mode 600), and restart it; a path or body takes ${env:NAME}, and \
+                                       an alert program reads the variable itself".to_string(),
+            OutsideReader::User(Account { uid, gid }) => {
+                let path = hint::quote(&path.to_string());
+                let group = if gid == 0 { "GROUP".to_string() } else { gid.to_string() };
+                format!(
+                    "the manager runs as user {uid}; to make the file private without locking it \
+                     out, run: chgrp {group} {path} && chmod 640 {path}"
+                )
+            }
+        }
+    }
+}
+
+/// Prints a warning if all users can read a file with `secrets`, and returns whether it did.
+fn warn_if_exposed(
+    path: &Path,
+    secrets: &WrittenSecrets<'_>,
+    reader: Option<OutsideReader>,
+) -> bool {
+    let Some(warning) = describe_exposure(path, secrets, reader) else { return false };
+    print_notice(&format!("warning: {warning}"));
+    true
+}
+
+/// Returns a warning if all users can read the file at `path`, and its `fleet` has a secret that is
+/// more than a possible one. `data` is the data directory of the manager that needs to read it.
+pub(crate) fn exposure_warning(fleet: &Fleet, path: &Path, data: Option<&Path>) -> Option<String> {
+    let secrets = Some(WrittenSecrets::of(fleet)).filter(WrittenSecrets::has_certain)?;
+    describe_exposure(path, &secrets, OutsideReader::of(path, data))
+}
+
+fn describe_exposure(
+    path: &Path,
+    secrets: &WrittenSecrets<'_>,
+    reader: Option<OutsideReader>,
+) -> Option<String> {
+    if secrets.is_empty() || !OthersAccess::of(path).can_read() {
+        return None;
+    }
+    let shown = path.to_string_lossy();
+    let remedy = match reader {
+        Some(reader) => reader.remedy(path),
+        None => format!("chmod o= {}", hint::quote(&shown)),
+    };
+    let entries = text::format_list(&secrets.entries(), LISTED_ENTRIES_MAX);
+    Some(format!(
+        "{shown} is readable by all users, and may contain a secret in {entries}: {remedy}"
+    ))
+}
+
+/// Prints a line on stderr, but only once, because one command may make several edits.
+pub(crate) fn print_notice(line: &str) {
+    thread_local! {
+        static PRINTED: RefCell<HashSet<String>> = RefCell::default();
+    }
+    if PRINTED.with_borrow_mut(|printed| printed.insert(line.to_string())) {
+        terminal::print_on_stderr(&text::escape(line));
+    }
+}
+
+pub(crate) fn is_same_file(first: &Path, second: &Path) -> bool {
+    resolve(&absolute_path(first)) == resolve(&absolute_path(second))
+}
+
+/// Resolves the links and `..` in an absolute path, as far as it exists.
+fn resolve(path: &Path) -> PathBuf {
+    match (path.canonicalize(), path.parent().zip(path.file_name())) {
+        (Ok(resolved), _) => resolved,
+        // A loop of links fails with another error.
+        (Err(error), Some((dir, name))) if error.kind() == io::ErrorKind::NotFound => {
+            match path.read_link() {
+                Ok(destination) => resolve(&dir.join(destination)),
+                Err(_) => resolve(dir).join(name),
+            }
+        }
+        _ => path.to_path_buf(),
+    }
+}
+
+/// Reads a fleet file, and attaches its history of changes from `data`. See [`attach_catalogue`].
+pub fn read_with_catalogue(data: &Path, path: &Path, now: Wall) -> Result<Fleet> {
+    let mut fleet = read(path)?;
+    attach_catalogue(&mut fleet, data, now)?;
+    pins::assign(data, &mut fleet);
+    Ok(fleet)
+}
+
+/// How the catalogue was obtained.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CatalogueSource {
+    /// The catalogue was read from its file, which is intact.
+    File,
+    /// The catalogue was read from a damaged file. Holds the number of damaged lines.
+    DamagedFile(usize),
+    /// The catalogue is new, or was completed from the data of an earlier release.
+    Created,
+}
+
+/// Loads the catalogue from the data directory into `fleet`, without writing anything. It doesn't
+/// include edits that no manager has loaded yet.
+///
+/// # Errors
+///
+/// Fails if a file exists but can't be read, because continuing would overwrite the history in that
+/// file.
+pub fn attach_catalogue(fleet: &mut Fleet, data: &Path, now: Wall) -> Result<CatalogueSource> {
+    let (mut catalogue, damaged) = read_catalogue(data, now)?;
+    let mut source = match damaged.main + damaged.supplement {
+        0 if catalogue.is_empty() => CatalogueSource::Created,
+        0 => CatalogueSource::File,
+        lines => CatalogueSource::DamagedFile(lines),
+    };
+
+    let edits = StateFile::new(data.join(EDITS_FILE), "edits").with_limit(EDITS_BYTES_MAX);
+    let edits = edits.read_bytes()?.unwrap_or_default();
+    let edits = String::from_utf8_lossy(&edits);
+    let is_behind =
+        if catalogue.is_empty() { has_been_used(data) } else { catalogue.lacks(&edits) };
+    if is_behind {
+        let copy = files::read_bounded(&copy_path(data), FLEET_BYTES_MAX).ok();
+        let applied = copy.and_then(|copy| parse_fleet(&copy, KeyRule::Waived).ok());
+        let applied = applied.as_ref().unwrap_or(fleet);
+        let mut loader = ZoneLoader::default();
+        // Ignore errors. If the time zone file of a maintenance window no longer exists, the window
+        // is interpreted in UTC.
+        let load_zone = |window: &mut Maintenance| _ = load_window_zone(window, &mut loader);
+        catalogue = if catalogue.is_empty() {
+            Catalogue::migrate(&edits, applied, now, load_zone)
+        } else {
+            catalogue.caught_up(&edits, applied, now, load_zone)
+        };
+        if source == CatalogueSource::File {
+            source = CatalogueSource::Created;
+        }
+    }
+    fleet.catalogue = Arc::new(catalogue);
+    Ok(source)
+}
+
+/// Reads the catalogue, and counts the damaged lines in each of its files.
+fn read_catalogue(data: &Path, now: Wall) -> Result<(Catalogue, CatalogueFiles<usize>)> {
+    // Read the files in the opposite order to that of saving, so that the supplement is not older.
+    let paths = catalogue_files(data);
+    let superseded = catalogue_file(data, SUPERSEDED_FILE).read_bytes()?.unwrap_or_default();
+    let main = paths.main.read_bytes()?;
+    let supplement = paths.supplement.read_bytes()?;
+    let contents = CatalogueFiles {
+        main: main.as_deref().unwrap_or_default(),
+        supplement: supplement.as_deref().unwrap_or_default(),
+    };
+    let mut loader = ZoneLoader::default();
+    let (catalogue, mut damaged) = Catalogue::parse(contents, now, |name| loader.load(name).ok());
+    let catalogue = catalogue.restored(&superseded, now, &mut |name| loader.load(name).ok());
+
+    // An empty file has lost at least one line.
+    let is_empty =
+        |bytes: Option<Vec<u8>>| bytes.is_some_and(|bytes| bytes.iter().all(|byte| *byte == b'\n'));
+    damaged.main += usize::from(is_empty(main));
+    damaged.supplement += usize::from(is_empty(supplement));
+    Ok((catalogue, damaged))
+}
+
+/// Returns whether a data directory contains any history, or has ever been used to load a fleet.
+fn has_been_used(data: &Path) -> bool {
+    let has_records = files::list_dir(&data.join("history")).is_ok_and(|names| !names.is_empty());
+    let traces = [last_path_file(data), data.join(EDITS_FILE), data.join("days.json")];
+    has_records || traces.iter().any(|path| files::exists(path))
+}
+
+/// Saves the catalogue. The supplement comes first, because it may be newer than the main file but
+/// not older.
+pub(crate) fn save_catalogue(data: &Path, catalogue: &Catalogue) -> Result<()> {
+    let CatalogueFiles { main, supplement } = catalogue_files(data);
+    let contents = catalogue.to_files();
+    if !has_content(supplement.path(), contents.supplement.as_bytes()) {
+        supplement.save_bytes(contents.supplement.as_bytes())?;
+    }
+    let saved = main.save_bytes(contents.main.as_bytes());
+    memory::release(contents.main.into_bytes());
+    saved.and_then(|()| save_superseded(data, catalogue))
+}
+
+/// Updates the copy of the catalogue's superseded entries, which only an archive needs.
+pub(crate) fn save_superseded(data: &Path, catalogue: &Catalogue) -> Result<()> {
+    let file = catalogue_file(data, SUPERSEDED_FILE);
+    let has_archive = files::exists(&data.join("archive"));
+    let text = if has_archive { catalogue.superseded_text() } else { String::new() };
+    if file.read_bytes()?.unwrap_or_default() == text.as_bytes() {
+        return Ok(());
+    }
+    if text.is_empty() { file.remove() } else { file.save_bytes(text.as_bytes()) }
+}
+
+/// Backs up the catalogue's damaged files before their damaged lines are dropped. Returns the paths
+/// of the backups, as text.
+pub(crate) fn back_up_catalogue(data: &Path, now: Wall) -> Result<String> {
+    let CatalogueFiles { main, supplement } = catalogue_files(data);
+    let (_, damaged) = read_catalogue(data, now)?;
+    let mut backups = Vec::new();
+    for (file, lines) in [(main, damaged.main), (supplement, damaged.supplement)] {
+        if lines > 0 {
+            backups.push(file.keep_copy()?.display().to_string());
+        }
+    }
+    Ok(backups.join(" and "))
+}
+
+fn catalogue_files(data: &Path) -> CatalogueFiles<StateFile> {
+    CatalogueFiles {
+        main: catalogue_file(data, CATALOGUE_FILE),
+        supplement: catalogue_file(data, SUPPLEMENT_FILE),
+    }
+}
+
+fn catalogue_file(data: &Path, name: &str) -> StateFile {
+    StateFile::new(data.join(name), "a catalogue").with_limit(CATALOGUE_BYTES_MAX)
+}
+
+/// Saves the path and content of the fleet file in the data directory. Files that are already up to
+/// date are not rewritten.
+pub fn save_copy(data: &Path, path: &Path, bytes: &[u8]) -> Result<()> {
+    // The file may have been edited by hand since a removal.
+    if files::modified(path) > files::modified(&previous_path(data)) {
+        discard_previous(data)?;
+    }
+    let copy = copy_path(data);
+    let path = absolute_path(path);
+    let path = path.to_string_lossy();
+    if !has_content(&last_path_file(data), path.as_bytes()) {
+        // The fleet file's path has changed, so remove the saved copy, which belongs to the
+        // previous file.
+        files::remove(&copy)?;
+        files::replace(&last_path_file(data), path.as_bytes())?;
+    }
+    if !has_content(&copy, bytes) {
+        files::replace(&copy, bytes)?;
+    }
+    Ok(())
+}
+
+/// Returns the file in which `remove` keeps the fleet file as it was, until the next edit.
+pub(crate) fn previous_path(data: &Path) -> PathBuf {
+    data.join("fleet.previous")
+}
+
+/// Saves the input as the [previous fleet file](previous_path) of a data directory, or deletes that
+/// file if the input is empty.
+pub(crate) const KEEP_PREVIOUS: FileOperation = FileOperation("@keep-previous", |data, bytes| {
+    if bytes.is_empty() {
+        files::remove(&previous_path(data))?;
+    } else {
+        files::ensure_dir(data)?;
+        files::replace(&previous_path(data), bytes)?;
+    }
+    Ok(None)
+});
+
+/// Deletes the [previous fleet file](previous_path), which would undo later edits too.
+pub(crate) fn discard_previous(data: &Path) -> Result<()> {
+    if files::exists(&previous_path(data)) {
+        KEEP_PREVIOUS.run(data, b"")?;
+    }
+    Ok(())
+}
+
+/// Loads the saved copy of the last applied fleet. Returns `None` if there is no copy, if it came
+/// from a file other than `path`, or if it is no longer valid.
+pub fn load_copy(data: &Path, path: &Path, rule: KeyRule, now: Wall) -> Option<Fleet> {
+    if !has_content(&last_path_file(data), absolute_path(path).to_string_lossy().as_bytes()) {
+        return None;
+    }
+    let bytes = files::read_bounded(&copy_path(data), FLEET_BYTES_MAX).ok()?;
+    let mut fleet = parse_and_check(&bytes, path, rule).ok()?;
+    attach_catalogue(&mut fleet, data, now).ok()?;
+    Some(fleet)
+}
+
+/// Returns the file in which a running manager that misses its fleet file at `path` names its data
+/// directory, so that a command without `--data` can find it.
+pub(crate) fn missing_marker(path: &Path) -> PathBuf {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    path.with_file_name(format!(".{name}.missing"))
+}
+
+/// Creates the [`missing_marker`] if the file at `path` is missing, and otherwise removes it.
+pub(crate) fn update_missing_marker(data: &Path, path: &Path) {
+    let marker = missing_marker(path);
+    // Ignore errors. A command finds the installed service, which can't write there, without it.
+    let _ = match (files::exists(path), files::exists(&marker)) {
+        _ if Owner::controlling(&marker).is_some() => Ok(()),
+        (true, true) => files::remove(&marker),
+        (false, false) => files::replace(&marker, absolute_path(data).to_string_lossy().as_bytes()),
+        _ => Ok(()),
+    };
+}
+
+/// Returns the file that stores the path of the most recently used fleet file.
+pub fn last_path_file(data: &Path) -> PathBuf {
+    data.join("fleet")
+}
+
+/// Reads a `file` in the data directory `data`, as the owner of that directory.
+pub(crate) fn read_record(data: &Path, file: &Path) -> Option<Vec<u8>> {
+    // Reject anything but a regular file, because opening a named pipe would block. If root is
+    // reading another user's directory, leave this check to `READ.run` below.
+    if Owner::controlling(data).is_none() && !file.is_file() {
+        return None;
+    }
+    READ.run(file, b"").ok()?
+}
+
+/// Returns the file that stores a copy of the last applied fleet file.
+pub fn copy_path(data: &Path) -> PathBuf {
+    data.join("fleet.copy")
+}
+
+/// Makes `path` absolute, or returns it unchanged if that fails.
+pub fn absolute_path(path: &Path) -> PathBuf {
+    absolute(path).unwrap_or_else(|_| path.to_path_buf())
+}
+
+fn has_content(path: &Path, bytes: &[u8]) -> bool {
+    files::read_bounded(path, bytes.len()).is_ok_and(|found| found == bytes)
+}
+
+/// Returns the directory against which relative paths in the fleet file are resolved.
+pub fn base_dir(path: &Path) -> &Path {
+    path.parent().unwrap_or(Path::new(""))
+}
+
+/// Opens each agent's key file, adding failures to `problems`.
+fn check_key_files(fleet: &Fleet, problems: &mut Problems) {
+    for (index, agent) in fleet.agents.iter().enumerate() {
+        let Some(path) = fleet.key_file_of(agent) else { continue };
+        let holder = KeyHolder::ManagerOf(agent.name.clone());
+        if let Err(error) = KeyFile::open(fleet.base.join(path), holder) {
+            problems.report(format_args!("agents[{index}].key_file"), || error.to_string());
+        }
+    }
+}
+
+/// Loads the files of the time zones that `fleet` names, adding failures to `problems`.
+fn load_zones(fleet: &mut Fleet, problems: &mut Problems) {
+    let mut loader = ZoneLoader::default();
+    load_zone(&mut fleet.zone, "zone", &mut loader, problems);
+    for (index, group) in fleet.groups.iter_mut().enumerate() {
+        load_zone(&mut group.zone, &format!("groups[{index}].zone"), &mut loader, problems);
+    }
+    for (index, target) in fleet.targets.iter_mut().enumerate() {
+        let Some(cron) = target.kind.cron_mut() else { continue };
+        load_zone(&mut cron.zone, &format!("targets[{index}].zone"), &mut loader, problems);
+    }
+    for (index, window) in fleet.maintenance.iter_mut().enumerate() {
+        if let Err(error) = load_window_zone(window, &mut loader) {
+            problems.report(format_args!("maintenance[{index}].zone"), || error.to_string());
+        }
+    }
+}
+
+fn load_zone(zone: &mut Option<Zone>, key: &str, loader: &mut ZoneLoader, problems: &mut Problems) {
+    let Some(zone) = zone else { return };
+    match loader.load(zone.name()) {
+        Ok(loaded) => *zone = loaded,
+        Err(error) => problems.report(key, || error.to_string()),
+    }
+}
+
+/// Loads the time zone that `window` names, unless it is loaded already.
+fn load_window_zone(window: &mut Maintenance, loader: &mut ZoneLoader) -> Result<()> {
+    if let (Some(name), None) = (&window.zone, &window.clock) {
+        window.clock = Some(loader.load(name)?);
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::key::{Key, Rights};
+
+    #[cfg(unix)]
+    #[test]
+    fn a_secret_makes_a_file_private_unless_the_service_needs_it() {
+        use std::os::unix::fs::PermissionsExt;
+
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::create_dir_all(dir.path().join(SERVICE_CONFIG_DIR)).unwrap();
+        let service = "etc/tcpmon/fleet.json";
+        let plain = r#"{"targets": ["b h:1"]}"#;
+        let login = r#"{"targets": ["a https://me:pw@h/"]}"#;
+        let login_and_more = r#"{"targets": ["a https://me:pw@h/", "b h:1"]}"#;
+        let webhook = r#"{"alerts": [{"name": "a", "webhook": "https://h/topic"}]}"#;
+        let query = r#"{"targets": ["a http://h/?format=json"]}"#;
+        let program = r#"{"alerts": [{"name": "a", "run": ["logger", "-t", "tcpmon"]}]}"#;
+        let token = query.replace("format", "token");
+        for (file, before, after, expected) in [
+            ("fleet.json", plain, query, Some(0o640)),
+            ("fleet.json", query, &query.replace("a http://h/", "b http://i/health"), Some(0o644)),
+            ("fleet.json", query, &query.replace("json", "k3y"), Some(0o640)),
+            ("fleet.json", program, &program.replace("\"a\"", "\"b\""), Some(0o644)),
+            ("fleet.json", program, &program.replace("tcpmon", "k3y"), Some(0o640)),
+            ("fleet.json", &token, &token.replace("a http", "b http"), Some(0o640)),
+            ("fleet.json", "{}", webhook, Some(0o640)),
+            ("fleet.json", login, login_and_more, Some(0o640)),
+            ("fleet.json", login, plain, Some(0o644)),
+            (service, "{}", login, None),
+            (service, "{}", webhook, Some(0o644)),
+            (service, login, login_and_more, Some(0o644)),
+        ] {
+            let path = dir.path().join(file);
+            let mode = || std::fs::metadata(&path).unwrap().permissions().mode() & 0o777;
+            std::fs::write(&path, before).unwrap();
+            std::fs::set_permissions(&path, PermissionsExt::from_mode(0o644)).unwrap();
+            let revised = revise(&path, None, KeyRule::Waived, |fleet| {
+                *fleet = parse_fleet(after.as_bytes(), KeyRule::Waived).unwrap();
+                Ok(())
+            });
+            assert_eq!(revised.is_ok().then(mode), expected, "{file} {after}");
+            if let Ok(((), Some(revision))) = revised {
+                assert!(revision.undo(&path).unwrap());
+                assert_eq!(
+                    (std::fs::read_to_string(&path).unwrap(), mode()),
+                    (before.into(), 0o644)
+                );
+                revision.redo(&path).unwrap();
+                assert_eq!(Some(mode()), expected);
+            }
+        }
+    }
+
+    #[test]
+    fn a_fleet_is_checked_with_its_key_files() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        let master = Key::master([1; 32], Rights::Own);
+        let attic = master.derive_for_agent(&"attic".parse().unwrap());
+        files::write_keys(&dir.join("master.key"), &[master]).unwrap();
+        files::write_keys(&dir.join("attic.key"), &[attic]).unwrap();
+        let (own, all) = (", \"key_file\": \"attic.key\"", "\"key_file\": \"master.key\"");
+        let none = ", \"key_file\": \"none.key\"";
+        for (attic, defaults, expected) in [
+            (own, "", None),
+            ("", all, None),
+            (own, all, None),
+            (
+                "",
+                &own[2..],
+                Some(
+                    ":2:1: agents[1].key_file: key file attic.key: the key of agent attic, not of cellar",
+                ),
+            ),
+            (
+                none,
+                "",
+                Some(
+                    ":1:68: agents[0].key_file: read key file none.key: no such file or directory",
+                ),
+            ),
+        ] {
+            let path = dir.join("fleet.json");
+            let text = format!(
+                "{{\"agents\": [{{\"name\": \"attic\", \"address\": \"10.0.0.7:1\"{attic}}},\n{{\"name\": \"cellar\", \"dials_in\": true}}],\n\"defaults\": {{{defaults}}}}}"
+            );
+            std::fs::write(&path, &text).unwrap();
+            let problems = check(&path, KeyRule::Required).err().map(|error| error.to_string());
+            let problems = problems.map(|text| text.replace(&format!("{}/", dir.display()), ""));
+            assert_eq!(problems, expected.map(|text| format!("fleet.json{text}")));
+            assert!(read(&path).is_ok());
+        }
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn a_missing_file_is_recognised_through_links_and_parent_directories() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = |name: &str| dir.path().join(name);
+        std::fs::create_dir(path("etc")).unwrap();
+        for (link, to) in
+            [("dir", "etc"), ("file", "etc/fleet.json"), ("loop", "loop"), ("far", "no/../far")]
+        {
+            std::os::unix::fs::symlink(to, path(link)).unwrap();
+        }
+        for (name, is_same) in [
+            ("etc/../etc/fleet.json", true),
+            ("dir/fleet.json", true),
+            ("file", true),
+            ("fleet.json", false),
+            ("dir/other.json", false),
+            ("loop", false),
+            ("far", false),
+        ] {
+            assert_eq!(is_same_file(&path(name), &path("etc/fleet.json")), is_same, "{name}");
+        }
+    }
+}

@@ -1,0 +1,407 @@
+//! The status page: the overall status and current problems, then the sites and the targets by group
+//! (worst first), and recent events.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::components::{
+    TEXT_LEN_MAX, Table, UptimeSummary, describe_excuse, format_elapsed, list_or_message, optional,
+    shows_address_below,
+};
+use super::page::Page;
+use super::query::Query;
+use super::verdict::{self, ADD_COMMAND};
+use super::view::Section;
+use super::{ListedTarget, View, events, silence, sites};
+use crate::base::hint;
+use crate::base::html::{Html, element, html};
+use crate::base::sort::CompactSort;
+use crate::base::text::{capitalise, format_list, truncate};
+use crate::manager::alerts::receiver::Receiver;
+use crate::manager::board::{OverallStatus, TargetStatus};
+use crate::manager::view::locations::{StateClass, class};
+use crate::manager::view::tally::Tally;
+use crate::model::stats::charts::Series;
+use crate::model::wording::{OTHER_TARGETS, SILENCED, Status};
+
+/// The default number of targets per page. The page size is increased if more targets than this
+/// need attention.
+const ROWS_MAX: usize = 200;
+/// Upper limit on the number of targets per page. If more than `ROWS_MAX` targets need attention,
+/// the page size grows up to this limit so that they fit on the first page.
+const ENLARGED_ROWS_MAX: usize = 1_000;
+/// Nothing is collapsed in a fleet with at most this many targets that are expected to be up.
+const EXPANDED_MAX: usize = 30;
+/// A group of more than this many targets is collapsed if they all have the same failure.
+const FAILED_GROUP_EXPANDED_MAX: usize = 12;
+/// Maximum number of outages that a group's note gives as the cause of its missing results.
+const EXCUSES_MAX: usize = 3;
+/// Maximum number of down targets named in a group's heading.
+const DOWN_NAMES_MAX: usize = 3;
+/// Maximum number of names in a group heading's list of the targets that are not down.
+const OTHER_NAMES_MAX: usize = 12;
+pub const HOUR: Duration = Duration::from_secs(3600);
+
+/// A target on the current page.
+struct TargetRow<'v> {
+    status: TargetStatus<'v>,
+    target: &'v ListedTarget,
+}
+
+/// Renders the status page.
+pub fn render(view: &View, query: &Query) -> Page {
+    let total = view.total_uptime();
+    let table = Table::new(view, query.by, &total);
+    let mut page = Page::default();
+
+    verdict::add(&mut page, &table, query, &total);
+
+    let sites = sites::recent(view);
+    if !view.lines().is_empty() && !query.has_filter() && query.page == 1 {
+        sites::add_rows(&mut page, &table, &sites);
+    }
+    if !view.targets.is_empty() {
+        add_targets(&mut page, &table, query);
+    }
+
+    if let Some(operator) = &view.operator {
+        // Suggest the next setup steps while the installation is new.
+        if table.age < HOUR && view.agents.len() < 2 {
+            page.html += next_steps(operator.fleet.alerts.is_empty());
+        }
+        let content = failing_receivers(&operator.core.receivers.all());
+        page.add_live_element("receivers", "section", "section", &[("div", content)]);
+    }
+    if view.operator.is_some() || !view.lines().is_empty() {
+        sites::add_outages(&mut page, view, &sites);
+    }
+
+    let has_site_outages = sites.iter().any(|site| !site.outages.is_empty());
+    let outage = if has_site_outages { "other outage" } else { "outage" };
+    let if_empty = format!("No {outage} has ended yet.");
+    let events = list_or_message(events::recent(view, &sites), &if_empty);
+    let children = [("h2", html!("Recent events")), ("section", events)];
+    page.add_live_element("events", "section", "section", &children);
+    page
+}
+
+/// Formats the commands that continue the setup of a new installation.
+fn next_steps(needs_receiver: bool) -> Html {
+    let mut notify = Html::default();
+    if needs_receiver {
+        let command = hint::manager("set alert:phone webhook=URL body=ntfy");
+        notify = html!("<dt>Alerts through ntfy</dt><dd><code>{}</code></dd>", command);
+    }
+    html!(
+        include_str!("next.html"),
+        add = hint::manager(ADD_COMMAND),
+        invite = hint::manager("invite attic"),
+        notify = notify
+    )
+}
+
+/// Returns whether a target needs attention: its state is not up, its certificate is due for
+/// renewal, or it has a partial outage.
+pub fn needs_attention(overall: &OverallStatus) -> bool {
+    class(overall) != StateClass::Up || overall.cert_due || overall.partial_outage_since.is_some()
+}
+
+/// Sorts targets by section, starting with the sections that have the worst problems.
+fn sort_by_section<'v>(
+    view: &View,
+    targets: impl Iterator<Item = &'v ListedTarget>,
+) -> Vec<&'v ListedTarget> {
+    let mut targets: Vec<&ListedTarget> = targets.collect();
+    let mut worst = BTreeMap::new();
+    for target in &targets {
+        let rank = worst.entry(&target.section).or_insert(target.rank());
+        *rank = target.rank().min(*rank);
+    }
+
+    targets.sort_by_cached_key(|target| {
+        let is_calm = target.overall.muted.is_some() || !needs_attention(&target.overall);
+        let within_section = (target.rank(), is_calm, view.display_name(target));
+        (worst[&target.section], &target.section, within_section)
+    });
+    targets
+}
+
+/// Adds the targets that match the query and belong on the requested page. The search filter goes
+/// above them, and the pagination links below.
+fn add_targets(page: &mut Page, table: &Table<'_>, query: &Query) {
+    let view = table.view;
+    let mut matching =
+        sort_by_section(view, view.targets.iter().filter(|target| query.matches(view, target)));
+    add_filter_bar(page, query, table, matching.len());
+
+    // Put every target that needs attention on the first page.
+    matching.compact_sort_by_key(|target| !needs_attention(&target.overall));
+    let attention_count = matching.partition_point(|target| needs_attention(&target.overall));
+    let mut pages = matching.chunks(attention_count.clamp(ROWS_MAX, ENLARGED_ROWS_MAX));
+    let page_count = pages.len();
+    let targets =
+        sort_by_section(view, pages.nth(query.page - 1).unwrap_or_default().iter().copied());
+
+    let agent_rows = view.rows(&targets);
+    let mut rows = Vec::new();
+    for (target, agent_rows) in targets.iter().zip(&agent_rows) {
+        if let Some(status) = TargetStatus::from_rows(agent_rows.iter()) {
+            rows.push(TargetRow { status, target });
+        }
+    }
+    add_groups(page, table, query, &rows);
+    page.html += pagination(query, page_count);
+}
+
+/// Adds the search form, the column headings and a description of any active filter.
+fn add_filter_bar(page: &mut Page, query: &Query, table: &Table<'_>, match_count: usize) {
+    // Enable client-side filtering only if this page lists every target.
+    let shows_all = !query.has_filter() && match_count <= ROWS_MAX;
+    let form = html!(
+        "<form role=\"search\"{}><input type=\"search\" name=\"q\" value=\"{}\" maxlength=\"100\" aria-label=\"Filter targets\" placeholder=\"Filter by name, address or tag\"></form>",
+        if shows_all { " data-lists-all" } else { "" },
+        query.search
+    );
+    let [hours, days] = [Series::Hours, Series::Days].map(|unit| {
+        query.link(1, unit, html!("{}{}s", optional(format!("{} ", unit.size().1)), unit))
+    });
+
+    let description = describe_filter(query, match_count, table.view.targets.len());
+    page.html += html!("<p id=\"filter-status\" aria-live=\"polite\">{}</p>", description);
+    table.add_column_headings(page, form, table.describe_scale(html!("{} · {}", hours, days)));
+}
+
+/// Describes the active filter and how many targets match it. Empty if there is no filter.
+fn describe_filter(query: &Query, match_count: usize, total: usize) -> Html {
+    if !query.has_filter() {
+        return Html::default();
+    }
+    let mut criteria = Vec::new();
+    if !query.search.is_empty() {
+        criteria.push(format!("“{}”", query.search));
+    }
+    criteria.extend(query.state.map(|state| state.word().to_string()));
+    let criteria = criteria.join(", ");
+    let count_text = if match_count == 0 { "none".to_string() } else { match_count.to_string() };
+    html!("Only {}: {} of {} targets · <a href=\"./\">Show all</a>", criteria, count_text, total)
+}
+
+/// Adds the targets to the page, group by group.
+///
+/// Only a long list is collapsed. A group is then collapsed if it has no problem, or if it is large
+/// and its targets are all down or all unreachable. Any other group stays open, and only its healthy
+/// targets are collapsed. The devices of the only site stay open.
+/// So do the targets that belong nowhere, which have a heading only if others do.
+fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetRow<'_>]) {
+    let view = table.view;
+    let expected_count = view.targets.iter().filter(|it| it.class() != StateClass::Muted).count();
+    let may_collapse = !query.has_filter() && expected_count > EXPANDED_MAX;
+    let has_headings = rows.iter().any(|row| row.target.section != Section::Others);
+
+    page.html += html!("<div class=\"card\">");
+    for members in rows.chunk_by(|a, b| a.target.section == b.target.section) {
+        let (unusual, healthy): (Vec<_>, Vec<_>) =
+            members.iter().partition(|row| needs_attention(&row.status));
+        let has_problem =
+            unusual.iter().any(|row| row.status.muted.is_none() || row.status.has_problem());
+        let section = &members[0].target.section;
+        if has_headings {
+            let is_one_of_many = match section {
+                Section::Site(_) => view.agents.len() > 1,
+                Section::Group(_) => true,
+                Section::Others => false,
+            };
+            let is_collapsed =
+                is_one_of_many && may_collapse && (!has_problem || is_mass_failure(members));
+            page.html += if is_collapsed { html!("<details>") } else { html!("<details open>") };
+            add_group_heading(page, table, query, section);
+        }
+        let note = [("p class=\"group-note\"", describe_excuses(view, members))];
+        page.add_live_element(&format!("note-{}", section_id(section)), "", "div", &note);
+
+        if may_collapse && has_problem && healthy.len() > 1 {
+            add_table(page, table, unusual);
+            let count = element("small", format!("{} up", healthy.len()));
+            page.html += html!(
+                "<details class=\"healthy\"><summary><span class=\"fold-title\">{}</span></summary>",
+                count
+            );
+            add_table(page, table, healthy);
+            page.html += html!("</details>");
+        } else {
+            add_table(page, table, members);
+        }
+
+        if has_headings {
+            page.html += html!("</details>\n");
+        }
+    }
+    page.html += html!("</div>");
+}
+
+/// Returns the ID of a section's heading, to which people may link.
+fn section_id(section: &Section) -> String {
+    match section {
+        Section::Site(agent) => format!("devices-{agent}"),
+        Section::Group(group) => format!("g-{group}"),
+        Section::Others => "g-".to_string(),
+    }
+}
+
+/// Says once which outages of sites keep a group's targets from being checked.
+fn describe_excuses(view: &View, rows: &[TargetRow<'_>]) -> Html {
+    let mut excuses = Vec::new();
+    for excuse in rows.iter().filter_map(|row| describe_excuse(view, &row.status)) {
+        if !excuses.contains(&excuse) {
+            excuses.push(excuse);
+        }
+    }
+    Html::text(capitalise(&format_list(&excuses, EXCUSES_MAX)))
+}
+
+/// Adds a table with one row per target to the page. Each row links to the target's own page.
+fn add_table<'r>(
+    page: &mut Page,
+    table: &Table<'_>,
+    rows: impl IntoIterator<Item = &'r TargetRow<'r>>,
+) {
+    page.html += table.head();
+    for TargetRow { status, target } in rows {
+        let name = status.name;
+        let mut keywords = table.view.tags(target).join(" ");
+        let title = table.view.title_of(name);
+        if title != name.as_str() {
+            keywords += &format!(" {name}");
+        }
+        let mut address = table.view.address(target);
+        // The line below a target with a problem has its address already. Keep the address among
+        // the keywords, so that the page's filter still finds it.
+        if let Some(address) = address.take_if(|_| shows_address_below(status)) {
+            keywords += &format!(" {address}");
+        }
+        let keywords = match keywords.trim() {
+            "" => Html::default(),
+            words => html!(" data-keywords=\"{}\"", words),
+        };
+        let link = html!("<a href=\"target/{}\"{}>{}</a>", name, keywords, title);
+        let heading = link + element("small", address.unwrap_or_default());
+        let notes = [table.detail_line(status), silence::row_action(table.view, status)];
+        let cells = [heading, Html::join(notes, " ")];
+        table.add_row(page, &format!("t-{name}"), cells, status, None);
+    }
+    page.html += html!("</table>");
+}
+
+/// Returns the state shared by a group's `members` if they are all down or all unreachable. Returns
+/// `None` otherwise, or if there are fewer than two members.
+fn common_failure(members: &[&ListedTarget]) -> Option<Status> {
+    let [first, _, ..] = members else {
+        return None;
+    };
+    let status = first.overall.counted_as();
+    let is_shared = members.iter().all(|target| target.overall.counted_as() == status);
+    (is_shared && first.class() <= StateClass::Unreachable).then_some(status)
+}
+
+fn is_mass_failure(rows: &[TargetRow<'_>]) -> bool {
+    let members: Vec<&ListedTarget> = rows.iter().map(|row| row.target).collect();
+    members.len() > FAILED_GROUP_EXPANDED_MAX && common_failure(&members).is_some()
+}
+
+/// Adds a group's heading, which covers all of the group's targets, even those on other pages.
+fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, section: &Section) {
+    let view = table.view;
+    let members =
+        sort_by_section(view, view.targets.iter().filter(|target| target.section == *section));
+    let failure = common_failure(&members);
+
+    let mut down_names = Vec::new();
+    let mut other_names = Vec::new();
+    for target in &members {
+        let names =
+            if target.class() == StateClass::Down { &mut down_names } else { &mut other_names };
+        names.push(view.title_of(view.display_name(target)));
+    }
+    let state = if query.has_filter() {
+        // Omit the group's status summary, because the filter may hide some of its targets and make
+        // the counts misleading.
+        html!("<small></small>")
+    } else if let Some(status) = failure {
+        describe_failed_group(view, &members, status)
+    } else {
+        describe_group(&members, &down_names)
+    };
+    let others = format_list(&other_names, OTHER_NAMES_MAX);
+    let title = view.section_title(section).unwrap_or_else(|| OTHER_TARGETS.to_string());
+    let heading = html!("<h3>{}</h3>{}<small class=\"members\">{}</small>", title, state, others);
+
+    let names = members.iter().map(|target| view.display_name(target));
+    let uptime = UptimeSummary::sum(view, names);
+    let [day, month] = table.uptime_cells(&uptime);
+    let strip = table.combined_strip(&members, uptime.since);
+    let cells = [
+        ("span class=\"fold-title\"", heading),
+        ("span class=\"day\"", day),
+        ("span class=\"month\"", month),
+        ("span class=\"strip\"", strip),
+    ];
+    let class = failure.map_or("", |status| StateClass::of(status).as_str());
+    page.add_live_element(&section_id(section), class, "summary", &cells);
+}
+
+/// Describes a group whose targets all have the same kind of failure, `status`. For example:
+/// `All 5 down · 3 min`.
+fn describe_failed_group(view: &View, members: &[&ListedTarget], status: Status) -> Html {
+    let label = status.complement();
+    let mut text = format!("All {} {label}", members.len());
+    if let Some(since) = members.iter().filter_map(|target| target.overall.since).min() {
+        text += &format!(" · {}", format_elapsed(view.now.since(since)));
+    }
+    if members.iter().all(|target| target.overall.is_silenced()) {
+        text += &format!(" · {SILENCED}");
+    }
+    element("b", &text)
+}
+
+/// Formats a group's status, such as `2 down, 3 up`. Targets that are down are also listed by name,
+/// because the group may be collapsed.
+fn describe_group(members: &[&ListedTarget], down_names: &[&str]) -> Html {
+    let count = element("small", Tally::of(members.iter().map(|it| it.overall)).to_string());
+    if down_names.is_empty() {
+        return count;
+    }
+    html!("<b class=\"down\">Down: {}</b>{}", format_list(down_names, DOWN_NAMES_MAX), count)
+}
+
+/// Formats the links to the adjacent pages. Empty if everything fits on the current page.
+fn pagination(query: &Query, page_count: usize) -> Html {
+    let page = query.page;
+    if page <= 1 && page_count <= 1 {
+        return Html::default();
+    }
+
+    let mut links = Html::default();
+    // Clamp the previous page's number, because the requested page may be beyond the last one.
+    let previous = (page - 1).min(page_count);
+    if previous > 0 {
+        links += query.link(previous, query.by, "Previous");
+    }
+    if page < page_count {
+        links += query.link(page + 1, query.by, "Next");
+    }
+    html!("<section class=\"section\"><p>Page {} of {} {}</p></section>", page, page_count, links)
+}
+
+/// Lists the alert receivers whose deliveries are failing, with the reason.
+pub fn failing_receivers(receivers: &[Receiver]) -> Html {
+    let mut out = Html::default();
+    for receiver in receivers {
+        let failure = receiver.failure().map(|(_, reason)| reason.clone());
+        let refusal = receiver.refused_recipients().first().map(ToString::to_string);
+        let Some(reason) = failure.or(refusal) else { continue };
+        let name = &receiver.rule.name;
+        let reason = truncate(&reason, TEXT_LEN_MAX);
+        out += html!("<span class=\"marker slow\">alert {} <small>{}</small></span>", name, reason);
+    }
+    out
+}

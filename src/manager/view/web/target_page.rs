@@ -1,0 +1,306 @@
+//! The detail page of a target: its uptime, its latency from each agent, and its outages.
+
+use std::time::Duration;
+
+use super::chart_range::{add_chart, default_range};
+use super::components::{
+    TEXT_LEN_MAX, Table, UptimeSummary, describe_cause, describe_excuse, format_elapsed,
+    format_elapsed_coarse, format_uptime, format_window, latency_tile, list_item, list_or_message,
+    notes_html, optional, seen_by, tile, time_element, uptime_tiles,
+};
+use super::page::Page;
+use super::query::Query;
+use super::silence::{self, Offer};
+use super::status_page::{HOUR, needs_attention};
+use super::time_range::ChartRange;
+use super::{ListedTarget, Result, View, latency_chart, not_found, outages};
+use crate::base::html::{Html, definitions, element, html};
+use crate::base::text::truncate;
+use crate::base::units::{format_spaced_length, pluralize};
+use crate::manager::board::{RowStatus, State, TargetStatus};
+use crate::manager::evaluate::certificate::describe;
+use crate::manager::history::window::Outage;
+use crate::manager::view::locations::{StateClass, class, describe_missing_agents};
+use crate::model::maintenance::Pattern;
+
+use crate::model::stats::charts::{Probes, Series};
+use crate::model::stats::percent;
+use crate::model::wording::{RunResult, Status, predicate};
+use crate::model::{Name, Trust};
+
+const OUTAGES_MAX: usize = 20;
+/// Less time than this without results may only be the delay of the stored history.
+const UNCOUNTED_MIN: Duration = Duration::from_secs(60);
+
+/// Renders the page of the target called `name`.
+///
+/// # Errors
+///
+/// Fails with status 404 if the view has no such target.
+pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
+    let (rows, target) = view.find_with_rows(name)?;
+    let status = TargetStatus::from_rows(rows.iter()).ok_or_else(not_found)?;
+    let mut outages = recent_outages(view, &status);
+    let shows_year = query.range == Some(ChartRange::Year);
+    if shows_year {
+        let recent_from = view.now.before(outages::RECENT);
+        let year = view.outages_of_year(target)?.into_iter();
+        outages.extend(year.filter(|it| it.until.is_some_and(|until| until <= recent_from)));
+    }
+    let uptime = UptimeSummary::new(view, status.name, None);
+    let since = uptime.since.unwrap_or(view.now);
+    let age = view.now.since(since);
+
+    let mut page = Page::default();
+    add_verdict(&mut page, view, &status, target);
+    let pattern = Pattern::of_target(status.name);
+    if !status.has_alerts_off {
+        let has_until_up = !status.state.responds();
+        let offer = Offer { heading: "Silence", pattern: &pattern, has_until_up };
+        silence::add_buttons(&mut page, view, &offer);
+    }
+    silence::add_current(&mut page, view, &[pattern], silence::covering(view, &status));
+
+    let tiles = statistics(view, &status, age).map(|tile| ("li", tile));
+    page.add_live_element("tiles", "card tiles", "ul", &tiles);
+
+    if !status.address.kind.is_heartbeat() {
+        let is_recent = status.since.is_some_and(|since| view.now.since(since) < HOUR);
+        let range =
+            query.range.unwrap_or(default_range(age, needs_attention(&status) && is_recent));
+        let chart = latency_chart::render(view, target, &status, range, since, &outages);
+        add_chart(&mut page, "Latency", chart, range, age);
+    }
+
+    if !view.agents.is_empty() {
+        add_agent_table(&mut page, &Table::new(view, Series::Hours, &uptime), &status);
+    }
+
+    let items =
+        outages.iter().take(OUTAGES_MAX).map(|outage| outage_item(view, &status, outage)).collect();
+    let if_empty = match uptime.since {
+        Some(_) if shows_year => "None recorded.".to_string(),
+        Some(_) => format!("None in {}.", format_window(30, age)),
+        None => "None recorded yet.".to_string(),
+    };
+    let mut list = list_or_message(items, &if_empty);
+    if outages.len() > OUTAGES_MAX {
+        list += html!("<p>and {} more</p>", outages.len() - OUTAGES_MAX);
+    }
+    let heading = if shows_year { html!("Outages in the last year") } else { html!("Outages") };
+    page.add_live_element("outages", "section", "section", &[("h2", heading), ("section", list)]);
+
+    page.html +=
+        html!("<section class=\"section\"><dl>{}</dl></section>", details(view, &status, target));
+    Ok(page)
+}
+
+/// Returns the target's recent outages, newest first. The list is empty until the stored history
+/// has been loaded.
+fn recent_outages(view: &View, status: &TargetStatus<'_>) -> Vec<Outage> {
+    let mut outages = outages::recent(view, Some(status.name)).unwrap_or_default();
+    // The list of outages can lag behind the target's state, so mark the latest outage as ended if
+    // the target has just recovered.
+    if let Some(latest) = outages.first_mut().filter(|_| status.state != State::Down) {
+        latest.until.get_or_insert(status.since.unwrap_or(view.now));
+    }
+    outages
+}
+
+/// Adds the banner with the target's state, how long it has lasted, and the target's group and
+/// tags.
+fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: &ListedTarget) {
+    let state = predicate(status.status().complement(), 1);
+    let heading = html!("{} {}", view.title_of(status.name), state);
+
+    let mut labels = Vec::from_iter(view.address(target));
+    labels.extend(view.group(target).into_iter().chain(view.tags(target)).map(Name::to_string));
+
+    let mut parts = Vec::new();
+    // Wrong answers don't interrupt the time for which a target has been up.
+    if let Some(since) =
+        status.since.filter(|_| !(status.has_wrong_answers && status.state.responds()))
+    {
+        parts.push(html!("For {}", format_elapsed_coarse(view.now.since(since))));
+    }
+    let mut notes = vec![notes_html(view, status)];
+    if view.operator.is_some() {
+        notes.extend(describe_missing_agents(status, &view.agents).map(Html::text));
+    }
+    if status.is_paused() {
+        notes.push(html!("It is not checked until it is resumed"));
+    } else if status.has_alerts_off {
+        notes.push(html!("alerts are off"));
+    } else {
+        notes.extend(status.describe_muting().map(|cause| html!("no alerts ({})", cause)));
+    }
+    parts.push(Html::join(notes, " · "));
+    let separator = if status.state == State::Up { " · " } else { ": " };
+    let explanation = element("p", Html::join(parts, separator));
+
+    page.add_verdict(class(status), heading, ("p", Html::text(labels.join(" · "))), explanation);
+}
+
+/// Formats five tiles: the uptime over the last day, week and month, and the recent p50 and p95
+/// latencies.
+///
+/// A heartbeat has its last and next run instead of latencies.
+fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5] {
+    let [day, week, month] =
+        uptime_tiles("Uptime", age, |title, days| uptime_tile(view, status.name, title, days, age));
+
+    // While the target doesn't respond, its latest successes are from before the outage.
+    if status.state.is_responding() != Some(true) && !status.address.kind.is_heartbeat() {
+        return [day, week, month, Html::default(), Html::default()];
+    }
+    if status.address.kind.is_heartbeat() {
+        let [last, next] = run_tiles(view, status);
+        return [day, week, month, last, next];
+    }
+    let mut loss = match status.loss.short_percent() {
+        Some(share) if status.loss.0 > 0 => format!("{share} packet loss"),
+        _ => String::new(),
+    };
+    if !loss.is_empty() && !view.agents.is_empty() && status.rows.len() > 1 {
+        if let Some(row) = status.rows.iter().find(|row| row.loss == status.loss) {
+            loss += &format!(" from {}", view.site_title(row.agent.as_str()));
+        }
+    }
+    let checks = pluralize(status.rows.iter().map(|row| row.recent.len()).sum(), "check");
+    let p50 = latency_tile("Recent p50", status.latest.p50_us, &format!("last {checks}"));
+    let p95 = latency_tile("Recent p95", status.latest.p95_us, &loss);
+    [day, week, month, p50, p95]
+}
+
+/// Formats the tiles of a heartbeat's last and next run. Each is empty if its time is unknown.
+fn run_tiles(view: &View, status: &TargetStatus<'_>) -> [Html; 2] {
+    let Some(row) = status.rows.first() else { return Default::default() };
+    let time = |at| time_element(at, view.now, &view.zone);
+    let last = row.last_run.map(|run| tile("Last run", time(run.at), RunResult::of(run).as_str()));
+    let next = row.next_due.map(|due| {
+        let note = if due > view.now {
+            format!("in {}", format_elapsed_coarse(due.since(view.now)))
+        } else {
+            format!("{} ago", format_elapsed_coarse(view.now.since(due)))
+        };
+        tile("Next run due", time(due), &note)
+    });
+    [last.unwrap_or_default(), next.unwrap_or_default()]
+}
+
+/// Formats the uptime over the last `days` days, with a note that gives the downtime. If there was
+/// no downtime, the note gives the time that the figure leaves out if that is a tenth or more, and
+/// otherwise the share of failed probes.
+fn uptime_tile(view: &View, target: &Name, title: &str, days: u32, age: Duration) -> Html {
+    let uptime = view.uptime(target, None, days);
+
+    let (series, bar_count) =
+        if days == 1 { (Series::Hours, 24) } else { (Series::Days, days as usize) };
+    let mut probes = Probes::default();
+    for bar in view.probes(target, series).into_iter().rev().take(bar_count) {
+        probes.add(bar);
+    }
+
+    let window = age.min(HOUR * 24 * days);
+    let uncounted = window.saturating_sub(Duration::from_millis(uptime.known_ms));
+    let note = match (uptime.down_ms, probes.answered().missing()) {
+        (0, _) if uncounted >= (window / 10).max(UNCOUNTED_MIN) => {
+            format!("{} not counted", format_elapsed(uncounted))
+        }
+        (0, None | Some(0)) => String::new(),
+        (0, Some(failed)) => format!("{}% failed", percent(failed)),
+        (down_ms, _) => format!("{} down", format_spaced_length(down_ms)),
+    };
+    tile(title, format_uptime(&uptime), &note)
+}
+
+/// Adds a table with each agent's view of the target.
+fn add_agent_table(page: &mut Page, table: &Table<'_>, status: &TargetStatus<'_>) {
+    let view = table.view;
+    let bars = if view.runs(status).is_some() {
+        html!("a bar for each run")
+    } else {
+        table.describe_scale(html!("{}hours", optional("90 ")))
+    };
+    table.add_column_headings(page, html!("<h2>Seen from</h2>"), bars);
+    page.html += html!("<div class=\"card\">");
+    page.html += table.head();
+    for (index, row) in status.rows.iter().enumerate() {
+        let agent_status = status_from_agent(status, row);
+        // With one agent, the banner has said it all.
+        let mut detail = Html::default();
+        if status.rows.len() > 1 {
+            let excuse = describe_excuse(view, &agent_status).map(Html::text).unwrap_or_default();
+            detail = Html::join([notes_html(view, &agent_status), excuse], " · ");
+        }
+        let cells = [html!("From {}", view.site_title(row.agent.as_str())), detail];
+        table.add_row(page, &format!("location-{index}"), cells, &agent_status, Some(&row.agent));
+    }
+    page.html += html!("</table></div>");
+}
+
+/// Returns the target's status as seen by a single agent, the one that `row` belongs to.
+fn status_from_agent<'s>(status: &TargetStatus<'s>, row: &'s RowStatus) -> TargetStatus<'s> {
+    TargetStatus {
+        overall: row.own_status(),
+        last_us: row.us,
+        why: row.why,
+        text: &row.text,
+        latest: row.recent_stats(),
+        loss: row.loss,
+        certificate: None,
+        rows: vec![row],
+        ..status.clone()
+    }
+}
+
+/// Formats an outage as an HTML list item with its start, duration and cause, and the agents that
+/// saw it.
+fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html {
+    let state = if status.has_alerts_off { Status::Off } else { Status::Down };
+    let mut notes = Vec::new();
+    if outage.until.is_none() {
+        notes.push(format!("still {state}"));
+    }
+    if outage.unreachable_ms > 0 {
+        notes.push(format!(
+            "unreachable for {} of that",
+            format_spaced_length(outage.unreachable_ms)
+        ));
+    }
+    notes.extend(describe_cause(outage));
+    if status.rows.len() > 1 || outage.agents.iter().any(|agent| *agent != status.rows[0].agent) {
+        let sites = outage.agents.iter().map(|agent| view.site_title(agent.as_str()));
+        notes.extend(seen_by(&Vec::from_iter(sites), status.rows.len()));
+    }
+
+    let start = element("a class=\"marker\"", time_element(outage.from, view.now, &view.zone));
+    let duration = format_spaced_length(outage.ms + outage.unreachable_ms);
+    list_item(StateClass::of(state), start, element("time", duration), notes.join(", "))
+}
+
+/// Formats the target's check, certificate, probe settings and public name as a description list.
+fn details(view: &View, status: &TargetStatus<'_>, target: &ListedTarget) -> Html {
+    let mut out = Html::default();
+    if let Some(operator) = &view.operator {
+        out += definitions(operator.config(target).describe_check());
+    }
+    if let Some(certificate) = status.certificate {
+        let validity = describe(certificate, view.now, &view.zone);
+        let issuer = truncate(&certificate.issuer, TEXT_LEN_MAX);
+        let trust = certificate.trust.map_or("not verified", Trust::description);
+        out += html!("<dt>Certificate</dt><dd>{}; issued by {}; {}</dd>", validity, issuer, trust);
+    }
+
+    let (heading, schedule) = view.describe_schedule(target);
+    out += element("dt", heading) + element("dd", schedule);
+
+    if view.title_of(status.name) != status.name.as_str() {
+        out += html!("<dt>Name</dt><dd>{}</dd>", status.name);
+    }
+    let public_name = view.public_name(status.name.as_str());
+    if let Some(public_name) = public_name.filter(|name| *name != status.name) {
+        out += html!("<dt>Public name</dt><dd>{}</dd>", public_name);
+    }
+    out
+}
