@@ -1,8 +1,8 @@
 //! tcpmon: a distributed network monitor in three programs.
 //!
-//! The library is the code of those programs. Start with [`probe::tcp::probe_tcp`] to check a
-//! service, with [`manager::store::replay`] to read what a manager has stored, or with
-//! [`fleet::parse_fleet`] to read a fleet file. Most other items are parts of these.
+//! The library is the code of those programs, and little of it is public. Use
+//! [`probe::tcp::probe_tcp`] to check a service, [`manager::store::replay`] to read what a manager
+//! has stored, and [`fleet::parse_fleet`] to read a fleet file.
 //!
 //! # Probing a target
 //!
@@ -63,28 +63,35 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! # Layers
+//! # Listing the targets of a fleet file
 //!
-//! The top-level modules are layers, and each may use only those listed before it: [`base`],
-//! [`model`], [`sys`], [`net`], [`probe`], and then the programs [`agent`], [`manager`] and
-//! [`server`]. The manager embeds an agent; otherwise the programs are independent.
+//! ```
+//! use tcpmon::fleet::{KeyRule, parse_fleet};
 //!
-//! Only `sys`, `net` and `probe` touch the clock, files and sockets directly. Decision logic takes
-//! the time as an argument, so that the simulator can run whole fleets in one thread.
+//! let text = r#"{"targets": ["nas 192.168.1.10:445"]}"#;
+//! let fleet = parse_fleet(text.as_bytes(), KeyRule::Required).expect("a valid file");
+//! let targets: Vec<_> = fleet.targets().collect();
+//! assert_eq!(targets[0].name.as_str(), "nas");
+//! assert_eq!(targets[0].address.to_string(), "192.168.1.10:445");
+//! ```
+//!
+//! `docs/inside/architecture.md` describes the layers behind these.
 #![forbid(unsafe_code)]
 
 pub mod agent;
 pub mod base;
-pub mod config;
+mod config;
 pub mod fleet;
-pub mod line;
-pub mod link;
+mod line;
+mod link;
 pub mod manager;
 pub mod model;
 pub mod net;
 pub mod probe;
 pub mod server;
 pub mod sys;
+#[doc(hidden)]
+pub mod testing;
 
 #[cfg(test)]
 mod sim;

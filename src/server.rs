@@ -12,14 +12,12 @@ use std::time::Duration;
 use crate::base::error::{Result, tidy_os_message};
 use crate::base::keyword::words;
 use crate::base::units::{format_duration, format_latency, parse_duration};
-use crate::model::micros;
-use crate::model::script;
+use crate::model::{micros, script};
 use crate::net::listen;
 use crate::net::stream::TimedStream;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
-use crate::sys::clock;
-use crate::sys::log;
 use crate::sys::threads::{self, Pool, STACK_BYTES, Thread};
+use crate::sys::{clock, log};
 
 /// Maximum number of concurrent connections. Further ones wait in the kernel's accept queue.
 const CONNECTIONS_MAX: usize = 1024;
@@ -29,10 +27,7 @@ const READ_LEN: usize = 4096;
 /// Stack size of a listener thread. It is small because a port range may need a thousand threads.
 const LISTENER_STACK_BYTES: usize = 64 * 1024;
 
-/// The command-line definition, used to generate the man page and shell completions.
-pub const PROGRAMS: &[&Program] = &[&PROGRAM];
-
-const PROGRAM: Program = Program {
+pub(crate) const PROGRAM: Program = Program {
     name: "tcpmon-server",
     about: "A TCP test target that can simulate failures.",
     usage: &["tcpmon-server [OPTION]..."],
@@ -46,7 +41,7 @@ const PROGRAM: Program = Program {
         "--quiet  do not log connections",
     ],
     more: "modes:\n  echo    send back all received data\n  banner  send the banner, then discard all received data\n  silent  discard all received data and never respond\n  close   close the connection immediately",
-    free_max: 0,
+    positionals_max: 0,
 };
 
 words! {

@@ -49,13 +49,13 @@ impl EmbeddedAgent {
         Ok(EmbeddedAgent { agent, _lock: lock })
     }
 
-    pub(crate) fn heartbeat_route(&self) -> HeartbeatRoute {
+    pub fn heartbeat_route(&self) -> HeartbeatRoute {
         HeartbeatRoute(Arc::clone(&self.agent.prober))
     }
 
     /// Records that a message arrived from the remote agent at `ip`, which shows that this host's
     /// network works.
-    pub(crate) fn record_delivery(&self, ip: IpAddr) {
+    pub fn record_delivery(&self, ip: IpAddr) {
         self.agent.prober.record_contact(ip, Contact::AgentMessage);
     }
 

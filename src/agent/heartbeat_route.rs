@@ -65,7 +65,7 @@ const FAILURE_VALUES: [&str; 7] = ["down", "error", "fail", "failed", "failure",
 const MESSAGE_CHARS_MAX: usize = 200;
 
 /// A handle that lets an HTTP server pass check-ins from monitored jobs to an agent.
-pub(crate) struct HeartbeatRoute(pub(super) Arc<Prober>);
+pub struct HeartbeatRoute(pub(super) Arc<Prober>);
 
 impl HeartbeatRoute {
     /// Returns whether `request` belongs to this route.
@@ -232,7 +232,7 @@ mod tests {
     /// Returns what a request reports, or the status of the response if it is no check-in.
     fn report(suffix: &str, query: &str, header: &str) -> Result<CheckIn, u16> {
         let head = format!("GET /beat/secret/{suffix}?{query} HTTP/1.1\r\n{header}\r\n\r\n");
-        let request = Request::parse(head.as_bytes()).unwrap();
+        let request = crate::net::http::request::tests::parse(head.as_bytes()).unwrap();
         parse_check_in(suffix, &request).map_err(|reply| reply.status)
     }
 
@@ -351,7 +351,7 @@ mod tests {
         let text = format!(
             "POST /beat/a/{suffix}?{query} HTTP/1.1\r\nContent-Length: {length}\r\n\r\n{body}"
         );
-        crate::net::http::request::read(&mut text.as_bytes(), [127, 0, 0, 1].into()).unwrap()
+        crate::net::http::request::tests::read(&mut text.as_bytes(), [127, 0, 0, 1].into()).unwrap()
     }
 
     #[test]

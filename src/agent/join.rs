@@ -37,7 +37,7 @@ pub const PROGRAM: Program = Program {
     ],
     more: "tcpmon-manager invite NAME prints the whole command. Repeating it later only runs the \
            agent.",
-    free_max: WORDS_MAX,
+    positionals_max: WORDS_MAX,
 };
 
 /// Runs the `join` command, which enrols this agent with a manager using an invitation. Unless
@@ -151,7 +151,8 @@ fn redeem(dir: &Path, invitation: &Invitation) -> Result<()> {
         instance: Id(clock::random()),
     };
     let keys = Some(vec![invitation.key.clone()]);
-    let channel = channel::dial(&Resolver::default(), &invitation.manager, keys, &mut 0, &me)?;
+    let channel =
+        channel::dial(&Resolver::default(), &invitation.manager, keys, &mut 0, &me, &mut |_| {})?;
     let key = Key::new(invitation.agent.clone(), channel.session_secret);
     Replacement::request(dir, &channel.peer, &invitation.manager, &key)?;
     joined::save_key(dir, &key)?;

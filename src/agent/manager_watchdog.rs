@@ -15,12 +15,11 @@ use crate::base::units::{HostPort, format_spaced_length, millis};
 use crate::model::alert::{AlertEvent, Change, Condition, Notification, Subject};
 use crate::model::{Mono, Name, Wall};
 use crate::net::delivery::{Webhook, run_program};
-use crate::net::http::{DeliveryError, HOURLY, Retry};
+use crate::net::http::{DeliveryError, Dialer, HOURLY, Retry};
 use crate::net::{dial::dial_once, listen, resolve::Resolver};
-use crate::sys::clock;
 use crate::sys::files::StateFile;
-use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES, lock};
+use crate::sys::{clock, log};
 
 /// How long all managers must be disconnected before an alert is sent. It outlasts a reboot,
 /// and the alert still arrives within three minutes.
@@ -54,7 +53,9 @@ impl AlertReceiver {
                 let argv = std::slice::from_ref(path);
                 Ok(run_program(argv, message, DELIVERY_TIMEOUT, Path::new(""))?)
             }
-            AlertReceiver::Webhook(webhook) => webhook.post(message, &|post| post.send(resolver)),
+            AlertReceiver::Webhook(webhook) => {
+                webhook.post(message, &|post| post.send(&Dialer::new(resolver)))
+            }
         }
     }
 }

@@ -5,7 +5,7 @@
 
 mod active_config;
 mod control;
-pub mod embedded;
+pub(crate) mod embedded;
 mod handover;
 mod heartbeat_body;
 pub(crate) mod heartbeat_route;
@@ -15,7 +15,7 @@ mod joined;
 mod known_managers;
 mod link;
 mod manager_watchdog;
-pub mod options;
+pub(crate) mod options;
 mod plugin;
 mod prober;
 mod recorder;
@@ -41,19 +41,13 @@ use crate::model::key::{Identity, Key};
 use crate::model::record::Body;
 use crate::model::{Id, Name};
 use crate::net::connection_limiter::{self, ConnectionLimiter};
-use crate::net::control_socket;
-use crate::net::listen;
 use crate::net::resolve::{Resolver, container_restart};
-use crate::sys::child_process;
+use crate::net::{control_socket, listen};
 use crate::sys::cli::{self, Args, EarlyExit, Program};
-use crate::sys::clock;
-use crate::sys::environment;
 use crate::sys::files::{self, Owner};
-use crate::sys::host;
-use crate::sys::log;
 use crate::sys::notifier::Notifier;
-use crate::sys::terminal;
 use crate::sys::threads::{Pool, STACK_BYTES, lock};
+use crate::sys::{child_process, clock, environment, host, log, terminal};
 
 use active_config::ActiveConfig;
 use known_managers::KnownManagers;
@@ -70,7 +64,8 @@ const JOIN_HINT: &str =
 const CONNECTIONS_MAX: usize = connection_limiter::THREADS_MAX + 2 * known_managers::MANAGERS_MAX;
 
 /// The program and its subcommands, for generating man pages and shell completions.
-pub const PROGRAMS: &[&Program] = &[&PROGRAM, &plugin::PROGRAM, &join::PROGRAM, &up::PROGRAM];
+pub(crate) const PROGRAMS: &[&Program] =
+    &[&PROGRAM, &plugin::PROGRAM, &join::PROGRAM, &up::PROGRAM];
 
 /// Runs the program. `args` excludes the program name.
 pub fn main(mut args: Vec<OsString>) -> ExitCode {
@@ -340,4 +335,4 @@ fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Ag
 
 #[cfg(test)]
 #[path = "../sim/fakes/agent.rs"]
-pub mod simulated;
+pub(crate) mod simulated;

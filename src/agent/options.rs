@@ -79,7 +79,7 @@ examples:
         "--json  with --status: print all statistics as one line of JSON",
     ],
     more: "Commands (each with --help):\n  up        start the installed service, and join a manager with it\n  join      join a manager, and run in this terminal\n  check     run one probe, with the options and exit codes of check_tcp",
-    free_max: 0,
+    positionals_max: 0,
 };
 
 pub struct AgentOptions {
@@ -95,7 +95,7 @@ pub struct AgentOptions {
     pub reach: AddressFilter,
     pub web: Option<http::WebOptions>,
     /// Whether this process serves HTTP, and can therefore receive check-ins from monitored jobs.
-    pub(crate) receives_heartbeats: bool,
+    pub receives_heartbeats: bool,
     /// The receiver to notify when no manager has been connected for a while.
     pub alert: Option<AlertReceiver>,
 }

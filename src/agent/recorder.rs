@@ -204,7 +204,7 @@ impl Recorder {
 
     /// Sets the latencies above which any of the targets is slow, in ascending order. Any
     /// target's limit may have changed, so neither its waiting results nor its next ones are routine.
-    pub(crate) fn set_slow_limits(&self, us: Vec<u64>) {
+    pub fn set_slow_limits(&self, us: Vec<u64>) {
         let mut table = lock(&self.table);
         table.routine.slow_limits_us = us;
         for row in table.rows.values_mut() {
@@ -300,7 +300,7 @@ impl Recorder {
 
     /// Records a caveat about a successful probe, unless the same one was recorded recently. `None`
     /// clears the target's previous caveat, if there is one.
-    pub(crate) fn record_note(&self, target: &Name, note: Option<String>, now: Mono) {
+    pub fn record_note(&self, target: &Name, note: Option<String>, now: Mono) {
         let mut table = lock(&self.table);
         let is_unchanged = match (table.notes.get(target), &note) {
             (Some((recorded, at)), Some(text)) => {
@@ -324,7 +324,7 @@ impl Recorder {
 
     /// Records a heartbeat's latest check-in, unless it was recorded recently. In a flood of
     /// check-ins, those that follow a record too closely are left out.
-    pub(crate) fn record_run(&self, target: &Name, run: JobRun, now: Mono) {
+    pub fn record_run(&self, target: &Name, run: JobRun, now: Mono) {
         let mut table = lock(&self.table);
         if let Some((recorded, at)) = table.runs.get(target) {
             let pause = if *recorded == run { REPEAT_INTERVAL } else { INTERVAL_MIN };
@@ -350,7 +350,7 @@ impl Recorder {
     }
 
     /// Records the state of the LAN and the internet connection.
-    pub(crate) fn record_path(&self, path: PathState) {
+    pub fn record_path(&self, path: PathState) {
         self.write_path(&mut lock(&self.table), path);
     }
 
@@ -377,7 +377,7 @@ impl Recorder {
         }
     }
 
-    pub(crate) fn record_line(&self, evidence: LineEvidence) {
+    pub fn record_line(&self, evidence: LineEvidence) {
         let mut table = lock(&self.table);
         let wall = clock::wall();
         let mono = clock::mono();
@@ -430,7 +430,7 @@ impl Recorder {
 
     /// Records `since` when the lookups of `target` have been failing, if it is probed at cached
     /// addresses for that reason.
-    pub(crate) fn set_stale(&self, target: &Name, since: Option<Mono>) {
+    pub fn set_stale(&self, target: &Name, since: Option<Mono>) {
         let mut table = lock(&self.table);
         if since.is_some() {
             table.stale.insert(target.clone());
@@ -442,7 +442,7 @@ impl Recorder {
 
     /// Returns the targets that are probed at cached addresses because DNS lookups are failing. The
     /// list is truncated to fit in a status message.
-    pub(crate) fn stale_targets(&self) -> Vec<Name> {
+    pub fn stale_targets(&self) -> Vec<Name> {
         let mut names: Vec<Name> =
             lock(&self.table).stale.iter().take(STALE_TARGETS_MAX).cloned().collect();
         names.compact_sort();

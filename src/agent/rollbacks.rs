@@ -112,7 +112,7 @@ impl ForkSearch {
     }
 
     /// Like [`ForkSearch::next`], but passes over the records of `run` that the spool no longer has.
-    pub(crate) fn advance(&mut self, spool: &Spool, run: Epoch) -> Option<u64> {
+    pub fn advance(&mut self, spool: &Spool, run: Epoch) -> Option<u64> {
         loop {
             let seq = self.next()?;
             let record = read_line(spool, run, seq).and_then(|line| Record::parse(&line).ok());

@@ -109,26 +109,26 @@ impl RunLog {
     }
 
     /// Returns whether the file lacks the last sequence number of `epoch`.
-    pub(crate) fn is_end_unsaved(&self, epoch: Epoch) -> bool {
+    pub fn is_end_unsaved(&self, epoch: Epoch) -> bool {
         let last = |runs| find(runs, epoch).map_or(0, |run| run.last);
         last(&self.saved) < last(&self.all)
     }
 
     /// Postpones the deletion of a run until its end has been saved.
-    pub(crate) fn postpone(&mut self, epoch: Epoch) {
+    pub fn postpone(&mut self, epoch: Epoch) {
         if let Err(index) = self.postponed.binary_search(&epoch) {
             self.postponed.insert(index, epoch);
         }
     }
 
     /// Returns the runs whose deletion was postponed, once the save has succeeded.
-    pub(crate) fn take_deletable(&mut self) -> Vec<Epoch> {
+    pub fn take_deletable(&mut self) -> Vec<Epoch> {
         let must_wait = self.postponed.first().is_some_and(|run| self.is_end_unsaved(*run));
         if must_wait { Vec::new() } else { std::mem::take(&mut self.postponed) }
     }
 
     /// Makes a save due, because a new segment allows the previous one to be deleted.
-    pub(crate) fn record_new_segment(&mut self) {
+    pub fn record_new_segment(&mut self) {
         self.is_save_due = true;
     }
 

@@ -17,9 +17,8 @@ use crate::net::listen;
 use crate::net::service_plan::{ServicePlan, TOKEN_FILE};
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::container::{self, INVITATION_VARIABLE, REMOVE_AGENT};
-use crate::sys::files;
 use crate::sys::service::{self, Service};
-use crate::sys::{clock, environment, log};
+use crate::sys::{clock, environment, files, log};
 
 /// How long to wait for a connection without an invitation. The manager may well be unreachable then,
 /// as during an upgrade.
@@ -34,7 +33,7 @@ pub(super) const PROGRAM: Program = Program {
     usage: &["tcpmon-agent up ['tcpmon:...'] [--share]"],
     opts: &["--share  let the jobs of this site check in, on port 65430"],
     more: "This needs root, and systemd or OpenRC. It is safe to repeat.",
-    free_max: join::WORDS_MAX,
+    positionals_max: join::WORDS_MAX,
 };
 
 pub(super) fn main(args: Vec<OsString>) -> ExitCode {

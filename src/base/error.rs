@@ -14,7 +14,7 @@ type Source = dyn std::error::Error + Send + Sync;
 
 /// The kinds of failure that callers can handle specially.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ErrorKind {
+pub enum ErrorKind {
     /// The disk is full, or the user's quota is exhausted.
     DiskFull,
     /// The operating system denied access.
@@ -74,11 +74,11 @@ impl Error {
     }
 
     /// Creates an error that callers can recognise by its kind.
-    pub(crate) fn with_kind(kind: ErrorKind, message: impl Into<String>) -> Error {
+    pub fn with_kind(kind: ErrorKind, message: impl Into<String>) -> Error {
         Error(Arc::new(Inner { kind, message: message.into(), source: None }))
     }
 
-    pub(crate) fn kind(&self) -> ErrorKind {
+    pub fn kind(&self) -> ErrorKind {
         self.0.kind
     }
 

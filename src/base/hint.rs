@@ -8,7 +8,7 @@ use std::cell::Cell;
 use std::sync::OnceLock;
 
 /// How the user can run one of this program's commands.
-pub(crate) struct Invocation {
+pub struct Invocation {
     /// The plain name, such as `tcpmon-manager serve`.
     pub name: &'static str,
     /// The quoted words that replace `name`.
@@ -22,10 +22,10 @@ static INVOCATIONS: OnceLock<Vec<Invocation>> = OnceLock::new();
 thread_local! {
     /// Whether this thread runs the menu, whose prompts accept a command without the program's
     /// name and add the options themselves.
-    pub(crate) static IS_IN_MENU: Cell<bool> = const { Cell::new(false) };
+    pub static IS_IN_MENU: Cell<bool> = const { Cell::new(false) };
 }
 
-pub(crate) fn register(invocations: Vec<Invocation>) {
+pub fn register(invocations: Vec<Invocation>) {
     INVOCATIONS.get_or_init(|| invocations);
 }
 
@@ -34,13 +34,13 @@ fn find(name: &str) -> Option<&'static Invocation> {
 }
 
 /// Returns whether the command `name` needs `--data`, because a special directory is in use.
-pub(crate) fn needs_data_option(name: &str) -> bool {
+pub fn needs_data_option(name: &str) -> bool {
     find(name).is_some_and(|found| found.options.iter().any(|(option, _)| *option == "--data"))
 }
 
 /// Returns the command line that runs `name`, such as `tcpmon-manager serve`, with `arguments` and
 /// with the options in use. An option in `arguments` replaces the one in use.
-pub(crate) fn command(name: &str, arguments: &[&str]) -> String {
+pub fn command(name: &str, arguments: &[&str]) -> String {
     let in_menu = name.strip_prefix("tcpmon-manager ").filter(|_| IS_IN_MENU.get());
     let invocation = find(name).filter(|_| in_menu.is_none());
     let start = in_menu.or(invocation.map(|found| found.start.as_str())).unwrap_or(name);
@@ -56,21 +56,21 @@ pub(crate) fn command(name: &str, arguments: &[&str]) -> String {
 }
 
 /// Like [`command`], for a command of the manager whose words contain no spaces: `invite NAME`.
-pub(crate) fn manager(line: &str) -> String {
+pub fn manager(line: &str) -> String {
     let words: Vec<&str> = line.split(' ').collect();
     command(&format!("tcpmon-manager {}", words[0]), &words[1..])
 }
 
 /// Returns the command with which the manager's user runs the agent that is installed beside it,
 /// followed by `word`.
-pub(crate) fn agent(word: &str) -> String {
+pub fn agent(word: &str) -> String {
     let start = find("tcpmon-manager").and_then(|found| found.start.rsplit_once("tcpmon-manager"));
     let (before, after) = start.unwrap_or_default();
     format!("{before}tcpmon-agent{after} {word}")
 }
 
 /// Quotes `word` for a shell, if it needs that.
-pub(crate) fn quote(word: &str) -> String {
+pub fn quote(word: &str) -> String {
     let is_plain = |char: char| {
         char.is_alphanumeric() || "/._-=:,@+".contains(char) || (cfg!(windows) && char == '\\')
     };

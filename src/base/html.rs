@@ -29,10 +29,10 @@ pub(crate) use html;
 /// A fragment of markup. It doesn't implement `Display`, so that it can't turn into plain text and
 /// be escaped twice.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Html(String);
+pub struct Html(String);
 
 /// A value that can be inserted into markup.
-pub(crate) trait ToHtml {
+pub trait ToHtml {
     fn append_to(&self, out: &mut Html);
 }
 
@@ -107,7 +107,7 @@ impl Html {
 }
 
 /// Formats an element. `tag` may include attributes.
-pub(crate) fn element(tag: &'static str, content: impl ToHtml) -> Html {
+pub fn element(tag: &'static str, content: impl ToHtml) -> Html {
     let name = tag.split(' ').next().unwrap_or_default();
     html!("<{}>{}</{}>", Html::literal(tag), content, name)
 }
@@ -134,7 +134,7 @@ impl FromIterator<Html> for Html {
 }
 
 /// Returns the content of a `dl` element: a term and a description for each of `facts`.
-pub(crate) fn definitions(facts: Vec<(&str, String)>) -> Html {
+pub fn definitions(facts: Vec<(&str, String)>) -> Html {
     facts.into_iter().map(|(label, value)| element("dt", label) + element("dd", value)).collect()
 }
 

@@ -5,7 +5,7 @@
 /// glibc gives a large buffer its own mapping, which returns to the system when it is freed. But
 /// freeing such a mapping also makes glibc serve all later buffers up to that size from its heaps,
 /// which rarely shrink. Shrinking the buffer first avoids that.
-pub(crate) fn release<T>(mut buffer: Vec<T>) {
+pub fn release<T>(mut buffer: Vec<T>) {
     buffer.clear();
     buffer.shrink_to(1);
     // Keep the optimiser from removing the reallocation.

@@ -7,7 +7,7 @@
 use std::cmp::Ordering;
 
 /// Replacements for the stable sorts of a slice, with the same results.
-pub(crate) trait CompactSort<T> {
+pub trait CompactSort<T> {
     fn compact_sort_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering);
 
     fn compact_sort_by_key<K: Ord>(&mut self, mut key: impl FnMut(&T) -> K) {

@@ -22,7 +22,7 @@ const REQUIRED_KEYS: &[&str] = &["name", "address", "interval_ms", "timeout_ms",
 
 impl Entry for Target {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
-        let settings = Arc::make_mut(&mut self.terms);
+        let settings = Arc::make_mut(&mut self.settings);
         keys.require(REQUIRED_KEYS);
         keys.name(&mut self.name);
         address_key(keys, &mut self.address, &mut settings.kind);
@@ -76,7 +76,7 @@ fn zone_keys(keys: &mut Keys<'_, '_>, zone: &mut Option<Zone>) {
 /// the order of `targets`.
 pub fn agent_config_json(targets: &[Target]) -> String {
     // Consecutive targets mostly have the same settings, which are then serialized only once.
-    let runs = || targets.chunk_by(|a, b| a.terms == b.terms);
+    let runs = || targets.chunk_by(|a, b| a.settings == b.settings);
     let mut out = String::from("{\"targets\":[");
     for (run, members) in runs().zip(non_default_members(runs().map(|run| run[0].clone()))) {
         for target in run {
@@ -123,11 +123,11 @@ pub fn parse_agent_config(text: &[u8], reach: &AddressFilter) -> Result<Vec<Targ
 }
 
 /// The [`secrets`](crate::model::http::HttpCheck::secrets) of each HTTP check among some targets.
-pub(crate) type HttpSecrets = Vec<Vec<String>>;
+pub type HttpSecrets = Vec<Vec<String>>;
 
 /// Returns the configuration for `targets` without the key `secrets`, which release 0.3.0 rejects,
 /// and the values of that key. Returns `None` if no target has it.
-pub(crate) fn split_secrets(targets: &[Target]) -> Option<(String, HttpSecrets)> {
+pub fn split_secrets(targets: &[Target]) -> Option<(String, HttpSecrets)> {
     let has_secrets = |target: &Target| matches!(&target.kind, CheckKind::Http(check) if !check.secrets.is_empty());
     if !targets.iter().any(has_secrets) {
         return None;
@@ -142,7 +142,7 @@ pub(crate) fn split_secrets(targets: &[Target]) -> Option<(String, HttpSecrets)>
 }
 
 /// Undoes [`split_secrets`].
-pub(crate) fn restore_secrets(targets: &mut [Target], lists: HttpSecrets) {
+pub fn restore_secrets(targets: &mut [Target], lists: HttpSecrets) {
     for (target, list) in targets.iter_mut().filter(|target| is_http(target)).zip(lists) {
         if list.is_empty() {
             continue;
@@ -158,7 +158,7 @@ fn is_http(target: &Target) -> bool {
 }
 
 fn secrets_mut(target: &mut Target) -> Option<&mut Vec<Secret>> {
-    let CheckKind::Http(check) = &mut Arc::make_mut(&mut target.terms).kind else { return None };
+    let CheckKind::Http(check) = &mut Arc::make_mut(&mut target.settings).kind else { return None };
     Some(&mut Arc::make_mut(check).secrets)
 }
 

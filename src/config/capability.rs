@@ -90,7 +90,7 @@ fn needs_trusted_cert(target: &Target) -> bool {
 
 fn require_cert_instead(target: &Target) -> Option<Target> {
     let mut target = target.clone();
-    for step in &mut Arc::make_mut(&mut target.terms).script.steps {
+    for step in &mut Arc::make_mut(&mut target.settings).script.steps {
         if let Step::Tls(tls) = step {
             tls.cert = CertRule::Required;
         }
@@ -112,13 +112,13 @@ impl Default for Capabilities {
 impl Capabilities {
     /// Returns the capabilities of an agent that is too old to list them. `verifies` is whether the
     /// agent reports that it can verify certificate chains.
-    pub(crate) fn of_older_agent(verifies: bool) -> Capabilities {
+    pub fn of_older_agent(verifies: bool) -> Capabilities {
         Capabilities(if verifies { vec![TRUSTED_CERT] } else { Vec::new() })
     }
 
     /// Adapts `targets` to the features that this agent supports. Returns the adapted targets, and
     /// a record of which ones were downgraded or left out.
-    pub(crate) fn adapt(&self, targets: &Arc<[Target]>) -> (Arc<[Target]>, Limitations) {
+    pub fn adapt(&self, targets: &Arc<[Target]>) -> (Arc<[Target]>, Limitations) {
         let missing: Vec<&Capability> =
             CAPABILITIES.iter().filter(|capability| !self.0.contains(&capability.word)).collect();
         adapt_without(&missing, targets)
@@ -185,17 +185,17 @@ pub struct Limitations(BTreeMap<Name, Limitation>);
 impl Limitations {
     /// Returns whether `target` is withheld from the agent, because the agent can't check it at
     /// all.
-    pub(crate) fn withholds(&self, target: &Name) -> bool {
+    pub fn withholds(&self, target: &Name) -> bool {
         self.0.get(target) == Some(&Limitation::Withheld)
     }
 
     /// Returns whether the agent runs a weaker check of `target` than is configured.
-    pub(crate) fn weakens(&self, target: &Name) -> bool {
+    pub fn weakens(&self, target: &Name) -> bool {
         matches!(self.0.get(target), Some(Limitation::Downgraded(_)))
     }
 
     /// Returns the limitations of the targets for which `is_selected` is true.
-    pub(crate) fn only_of(&self, is_selected: impl Fn(&Name) -> bool) -> Limitations {
+    pub fn only_of(&self, is_selected: impl Fn(&Name) -> bool) -> Limitations {
         let mut selected = self.0.clone();
         selected.retain(|target, _| is_selected(target));
         Limitations(selected)
@@ -203,7 +203,7 @@ impl Limitations {
 
     /// Describes which targets an agent can't check as configured, and how to fix that. The text
     /// completes the sentence "agent NAME ...". Returns `None` if there are no limitations.
-    pub(crate) fn describe(&self) -> Option<String> {
+    pub fn describe(&self) -> Option<String> {
         let mut withheld = Vec::new();
         let mut problems = Vec::new();
         for (target, limitation) in &self.0 {
@@ -224,7 +224,7 @@ impl Limitations {
 
     /// Describes why an agent can't check one target as configured, and how to fix that. The text
     /// completes the sentence "agent NAME ...".
-    pub(crate) fn describe_target(&self, target: &Name) -> Option<String> {
+    pub fn describe_target(&self, target: &Name) -> Option<String> {
         Some(match self.0.get(target)? {
             Limitation::Withheld => with_remedy("can't check this target"),
             Limitation::Downgraded(caveats) => with_remedy(&caveats.join(" and ")),

@@ -10,7 +10,7 @@ use crate::model::{CheckKind, TargetAddress};
 
 /// Parses or serializes the `address` key, which determines both the endpoint and the kind of
 /// check.
-pub(crate) fn address_key(keys: &mut Keys<'_, '_>, endpoint: &mut HostPort, kind: &mut CheckKind) {
+pub fn address_key(keys: &mut Keys<'_, '_>, endpoint: &mut HostPort, kind: &mut CheckKind) {
     let mut address = TargetAddress { endpoint: endpoint.clone(), kind: kind.clone() };
     keys.text::<TargetAddress>("address", &mut address, "HOST:PORT in quotes");
     *endpoint = address.endpoint;
@@ -19,7 +19,7 @@ pub(crate) fn address_key(keys: &mut Keys<'_, '_>, endpoint: &mut HostPort, kind
 
 /// Parses or serializes the `answer` key of a DNS check. Call this after handling the `address`
 /// key, which determines `kind`.
-pub(crate) fn answer_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
+pub fn answer_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
     let mut check = match kind {
         CheckKind::Dns(check) => Some(check),
         _ => None,
@@ -47,7 +47,7 @@ pub(crate) fn answer_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
 }
 
 /// Reports configuration keys that have no effect on this kind of target.
-pub(crate) fn check_kind(kind: &CheckKind, object: &mut ParseContext<'_, '_>) {
+pub fn check_kind(kind: &CheckKind, object: &mut ParseContext<'_, '_>) {
     if kind.uses_tcp() {
         return;
     }

@@ -15,35 +15,35 @@ use std::time::Duration;
 use crate::base::units::format_duration;
 use crate::model::{RESULTS_MAX, RETRIES_MAX};
 
-pub(crate) mod agent;
-pub(crate) mod capability;
-pub(crate) mod headers;
-pub(crate) mod http;
-pub(crate) mod kind_keys;
-pub(crate) mod parse_context;
+pub mod agent;
+pub mod capability;
+pub mod headers;
+pub mod http;
+pub mod kind_keys;
+pub mod parse_context;
 mod probe_modules;
-pub(crate) mod schema;
-pub(crate) mod script;
-pub(crate) mod synonyms;
-pub(crate) mod unknown_keys;
+pub mod schema;
+pub mod script;
+pub mod synonyms;
+pub mod unknown_keys;
 
-pub(crate) use agent::{HttpSecrets, restore_secrets, split_secrets};
+pub use agent::{HttpSecrets, restore_secrets, split_secrets};
 pub use agent::{agent_config_json, parse_agent_config};
 pub use capability::{Capabilities, Limitations};
 pub use parse_context::{Problem, Problems, locate_problems, quoted, unknown_name_message};
 pub use probe_modules::{
     MODULE_DEFAULT, MODULE_TIMEOUT_MAX, MODULES_BYTES_MAX, ProbeModule, parse_modules,
 };
-pub use schema::{Entry, settings};
-pub use script::{Exchange, RawStep, script_json};
-pub(crate) use synonyms::{TARGETS as TARGETS_KEYS, find_written};
-pub(crate) use unknown_keys::{TARGETS_GUESSES, refines_check};
+pub use schema::settings;
+pub use script::Exchange;
+pub use synonyms::{TARGETS as TARGETS_KEYS, find_written};
+pub use unknown_keys::{TARGETS_GUESSES, refines_check};
 
 /// The keys that only a TCP target can have.
-pub(crate) const TCP_KEYS: [&str; 5] = ["want", "tls", "server_name", "cert", "script"];
+pub const TCP_KEYS: [&str; 5] = ["want", "tls", "server_name", "cert", "script"];
 
 /// The keys that are valid only for the `http` and `https` presets (built-in scripts).
-pub(crate) const HTTP_KEYS: [&str; 11] = [
+pub const HTTP_KEYS: [&str; 11] = [
     "method",
     "path",
     "headers",
@@ -58,7 +58,7 @@ pub(crate) const HTTP_KEYS: [&str; 11] = [
 ];
 
 /// The keys of which a receiver has exactly one.
-pub(crate) const METHOD_KEYS: [&str; 4] = ["run", "webhook", "webhook_file", "smtp"];
+pub const METHOD_KEYS: [&str; 4] = ["run", "webhook", "webhook_file", "smtp"];
 
 pub const AGENTS_MAX: usize = 1_000;
 /// Maximum number of targets, both per fleet and per agent.
@@ -70,7 +70,7 @@ pub const PROBLEMS_MAX: usize = 20;
 
 pub const AGENT_CONFIG_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-pub use crate::model::{INTERVAL_DEFAULT, INTERVAL_MAX, INTERVAL_MIN};
+pub(crate) use crate::model::{INTERVAL_DEFAULT, INTERVAL_MAX, INTERVAL_MIN};
 /// Minimum probe timeout. The maximum is the target's interval.
 pub const TIMEOUT_MIN: Duration = Duration::from_millis(10);
 /// Minimum value of the `slow` threshold.
@@ -86,23 +86,23 @@ pub const NAMES_MAX: usize = 16;
 /// Maximum number of target patterns in one list.
 pub const PATTERNS_MAX: usize = 64;
 /// The description of a valid target pattern, for use in error messages.
-pub(crate) const TARGETS_EXPECTED: &str =
+pub const TARGETS_EXPECTED: &str =
     "a target's name in quotes, a pattern such as \"db*\", or \"group:NAME\"";
 pub const MAINTENANCE_MAX: usize = 1_000;
 pub const ALERTS_MAX: usize = 64;
 
 pub const EXPORTS_MAX: usize = 16;
-pub(crate) const INTERVAL: RangeInclusive<Duration> = INTERVAL_MIN..=INTERVAL_MAX;
+pub const INTERVAL: RangeInclusive<Duration> = INTERVAL_MIN..=INTERVAL_MAX;
 /// The range of valid timeouts. A separate check compares the timeout with the target's interval.
-pub(crate) const TIMEOUT: RangeInclusive<Duration> = TIMEOUT_MIN..=INTERVAL_MAX;
-pub(crate) const RETRIES: RangeInclusive<u32> = 0..=RETRIES_MAX;
-pub(crate) const SLOW: RangeInclusive<Duration> = SLOW_MIN..=INTERVAL_MAX;
-pub(crate) const RESULTS: RangeInclusive<u32> = 1..=RESULTS_MAX;
-pub(crate) const CERT_DAYS: RangeInclusive<u32> = 0..=365;
+pub const TIMEOUT: RangeInclusive<Duration> = TIMEOUT_MIN..=INTERVAL_MAX;
+pub const RETRIES: RangeInclusive<u32> = 0..=RETRIES_MAX;
+pub const SLOW: RangeInclusive<Duration> = SLOW_MIN..=INTERVAL_MAX;
+pub const RESULTS: RangeInclusive<u32> = 1..=RESULTS_MAX;
+pub const CERT_DAYS: RangeInclusive<u32> = 0..=365;
 
 /// Converts `value` to a `T`, and fails unless it is within `range`. Also fails if `value` is
 /// `None`, which means that the JSON value was not an integer.
-pub(crate) fn integer_in_range<T: TryFrom<u64> + PartialOrd + Display>(
+pub fn integer_in_range<T: TryFrom<u64> + PartialOrd + Display>(
     value: Option<u64>,
     range: RangeInclusive<T>,
 ) -> Result<T, String> {

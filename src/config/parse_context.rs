@@ -79,12 +79,12 @@ impl Problems {
     }
 
     /// Returns whether further problems are only counted.
-    pub(crate) fn is_full(&self) -> bool {
+    pub fn is_full(&self) -> bool {
         self.collected.len() >= PROBLEMS_MAX
     }
 
     /// Adds problems that were found after parsing, locating each one in `root` by its key path.
-    pub(crate) fn add_located(&mut self, others: Problems, root: Value<'_>) {
+    pub fn add_located(&mut self, others: Problems, root: Value<'_>) {
         for (_, Problem { path, text, .. }) in others.collected {
             self.add(find_by_path(root, &path).at, path, || text);
         }

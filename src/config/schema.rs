@@ -116,7 +116,7 @@ impl<'s, 'v> Keys<'s, 'v> {
 
     /// Removes the member that has one of these `spellings`, and returns its key and value. Further
     /// spellings of the same key are reported. [`Entry::keys`] then neither reads nor requires it.
-    pub(crate) fn take(
+    pub fn take(
         &mut self,
         spellings: &[&'static str],
     ) -> Option<(&'static str, ParseContext<'_, 'v>)> {
@@ -141,19 +141,19 @@ impl<'s, 'v> Keys<'s, 'v> {
     }
 
     /// Returns the object being parsed, or `None` when serializing.
-    pub(crate) fn context(&mut self) -> Option<&mut ParseContext<'s, 'v>> {
+    pub fn context(&mut self) -> Option<&mut ParseContext<'s, 'v>> {
         self.object.as_mut()
     }
 
     /// Reports a problem with the object being parsed.
-    pub(crate) fn problem(&mut self, text: &str) {
+    pub fn problem(&mut self, text: &str) {
         if let Some(object) = &mut self.object {
             object.problem(text);
         }
     }
 
     /// Returns whether the output is for display, so that secrets must be redacted.
-    pub(crate) fn hides_secrets(&self) -> bool {
+    pub fn hides_secrets(&self) -> bool {
         self.hides_secrets
     }
 
@@ -228,7 +228,7 @@ impl<'s, 'v> Keys<'s, 'v> {
     }
 
     /// Parses or serializes a URL that may contain credentials and environment variables.
-    pub(crate) fn url<T: ServerUrl>(
+    pub fn url<T: ServerUrl>(
         &mut self,
         name: &'static str,
         slot: &mut impl KeyField<UrlTemplate<T>>,
@@ -239,11 +239,7 @@ impl<'s, 'v> Keys<'s, 'v> {
     }
 
     /// Like [`Self::url`], for the URL of an export, whose usual path and query are no secret.
-    pub(crate) fn export_url<T: ServerUrl>(
-        &mut self,
-        name: &'static str,
-        slot: &mut UrlTemplate<T>,
-    ) {
+    pub fn export_url<T: ServerUrl>(&mut self, name: &'static str, slot: &mut UrlTemplate<T>) {
         let hides_secrets = self.hides_secrets;
         let write =
             |url: &UrlTemplate<T>| write_secret(Written::Export, url.source(), hides_secrets);
@@ -251,7 +247,7 @@ impl<'s, 'v> Keys<'s, 'v> {
     }
 
     /// Parses or serializes a password that may refer to environment variables.
-    pub(crate) fn password(&mut self, name: &'static str, slot: &mut Option<Template>) {
+    pub fn password(&mut self, name: &'static str, slot: &mut Option<Template>) {
         let hides_secrets = self.hides_secrets;
         let write = |text: &Template| write_secret(Written::Password, text.source(), hides_secrets);
         self.key(name, slot, |cx| read_secret(cx, "expected text in quotes"), write);
@@ -291,7 +287,7 @@ impl<'s, 'v> Keys<'s, 'v> {
     }
 
     /// Declares a key whose value has the JSON form of its type.
-    pub(crate) fn field<T: Field>(&mut self, name: &'static str, slot: &mut Option<T>) {
+    pub fn field<T: Field>(&mut self, name: &'static str, slot: &mut Option<T>) {
         self.key::<T, _>(name, slot, |cx| cx.or_report(T::read(&cx.value)), T::json);
     }
 
@@ -316,7 +312,7 @@ impl<'s, 'v> Keys<'s, 'v> {
     }
 
     /// Like [`Keys::duration`] for a limit that a plain 0 turns off.
-    pub(crate) fn duration_or_zero(
+    pub fn duration_or_zero(
         &mut self,
         name: &'static str,
         slot: &mut Option<Duration>,
@@ -394,7 +390,7 @@ fn read_secret<T: FromStr<Err = String>>(
 }
 
 /// Reads a duration that is written with a unit.
-pub(crate) fn read_duration(
+pub fn read_duration(
     cx: &mut ParseContext<'_, '_>,
     range: RangeInclusive<Duration>,
 ) -> Option<Duration> {
@@ -409,10 +405,7 @@ fn read_millis(cx: &mut ParseContext<'_, '_>, range: RangeInclusive<Duration>) -
     cx.or_report(duration)
 }
 
-pub(crate) fn read_entries<T: Entry>(
-    cx: &mut ParseContext<'_, '_>,
-    len_max: usize,
-) -> Option<Vec<T>> {
+pub fn read_entries<T: Entry>(cx: &mut ParseContext<'_, '_>, len_max: usize) -> Option<Vec<T>> {
     cx.list(len_max, |item| {
         let entry = item.entry();
         // Discard entries once any problem has been reported, because the whole configuration will
@@ -446,7 +439,7 @@ impl<'v> ParseContext<'_, 'v> {
 
     /// Like [`ParseContext::entry`], but reads the keys with `read`, which may [take](Keys::take)
     /// some before it calls [`Entry::keys`].
-    pub(crate) fn entry_with<T: Entry>(&mut self, read: fn(&mut T, &mut Keys<'_, '_>)) -> T {
+    pub fn entry_with<T: Entry>(&mut self, read: fn(&mut T, &mut Keys<'_, '_>)) -> T {
         let mut item = T::default();
         if item.parse_shorthand(self) {
             return item;
@@ -460,11 +453,7 @@ impl<'v> ParseContext<'_, 'v> {
     }
 
     /// Adds the values of this object to those that `item` has, and checks the result.
-    pub(crate) fn read_into<T: Entry>(
-        &mut self,
-        item: &mut T,
-        read: fn(&mut T, &mut Keys<'_, '_>),
-    ) {
+    pub fn read_into<T: Entry>(&mut self, item: &mut T, read: fn(&mut T, &mut Keys<'_, '_>)) {
         let mut keys = self.visitor();
         read(item, &mut keys);
         let names = [keys.names, keys.spellings].concat();
@@ -474,7 +463,7 @@ impl<'v> ParseContext<'_, 'v> {
 
     /// Reads the values of this object into `item`, without checking how they combine. Returns the
     /// names of the keys that `item` can have.
-    pub(crate) fn read_keys<T: Entry>(&mut self, item: &mut T) -> Vec<&'static str> {
+    pub fn read_keys<T: Entry>(&mut self, item: &mut T) -> Vec<&'static str> {
         let mut keys = self.visitor();
         item.keys(&mut keys);
         keys.names
@@ -544,18 +533,18 @@ pub fn non_default_members<T: Entry>(
 }
 
 /// Like [`non_default_members`], for one item.
-pub(crate) fn members_of<T: Entry>(item: &T) -> impl Iterator<Item = (&'static str, String)> {
+pub fn members_of<T: Entry>(item: &T) -> impl Iterator<Item = (&'static str, String)> {
     non_default_members(std::iter::once(item.clone())).flatten()
 }
 
 /// Writes an object on one line, with spaces for readability. The values are JSON.
-pub(crate) fn spaced_object<'k>(members: impl IntoIterator<Item = (&'k str, String)>) -> String {
+pub fn spaced_object<'k>(members: impl IntoIterator<Item = (&'k str, String)>) -> String {
     let members = members.into_iter().map(|(key, json)| format!("{}: {json}", quote(key)));
     format!("{{ {} }}", members.collect::<Vec<_>>().join(", "))
 }
 
 /// Formats JSON values as an array on one line.
-pub(crate) fn spaced_list(items: impl Iterator<Item = String>) -> String {
+pub fn spaced_list(items: impl Iterator<Item = String>) -> String {
     format!("[{}]", items.collect::<Vec<_>>().join(", "))
 }
 
@@ -565,7 +554,7 @@ pub fn to_json_line<T: Entry>(item: &T) -> String {
 }
 
 /// Like [`non_default_members`] for one item, but for display: secrets are redacted.
-pub(crate) fn redacted_members<T: Entry>(item: &T) -> Vec<(&'static str, String)> {
+pub fn redacted_members<T: Entry>(item: &T) -> Vec<(&'static str, String)> {
     serialize_redacted(item.clone()).members_other_than(&serialize(T::default()).written)
 }
 
@@ -576,7 +565,7 @@ pub fn settings<T: Entry>(item: &T) -> Vec<[String; 3]> {
 }
 
 /// Like [`settings`], but includes secrets, so that a change to one can be detected.
-pub(crate) fn settings_with_secrets<T: Entry>(item: &T) -> Vec<[String; 3]> {
+pub fn settings_with_secrets<T: Entry>(item: &T) -> Vec<[String; 3]> {
     setting_rows(serialize(item.clone()))
 }
 
@@ -613,7 +602,7 @@ pub fn to_compact_json<T: Entry>(items: impl Iterator<Item = T>) -> String {
 }
 
 /// Appends an object without spaces, from its keys and the JSON of their values.
-pub(crate) fn compact_object(out: &mut String, members: &[(impl AsRef<str>, String)]) {
+pub fn compact_object(out: &mut String, members: &[(impl AsRef<str>, String)]) {
     json::object(out, |object| {
         for (key, json) in members {
             object.raw(key.as_ref(), json);

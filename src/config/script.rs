@@ -102,12 +102,12 @@ impl Exchange {
         self.tls.or(is_https.then_some(TlsMode::Implicit))
     }
 
-    pub(crate) fn uses_tls(&self) -> bool {
+    pub fn uses_tls(&self) -> bool {
         self.tls_mode().is_some()
     }
 
     /// Returns the preset if it is `http` or `https`.
-    pub(crate) fn http_preset(&self) -> Option<&Preset> {
+    pub fn http_preset(&self) -> Option<&Preset> {
         match &self.script {
             Some(FleetScript::Preset(preset)) if preset.is_http() => Some(preset),
             _ => None,
@@ -115,7 +115,7 @@ impl Exchange {
     }
 
     /// Returns what a probe sends that may be secret, as it is written in the fleet file.
-    pub(crate) fn written_values(&self) -> Vec<Written<'_>> {
+    pub fn written_values(&self) -> Vec<Written<'_>> {
         match &self.script {
             None => Vec::new(),
             Some(FleetScript::Preset(preset)) => preset.written_values(),
@@ -127,25 +127,25 @@ impl Exchange {
     }
 
     /// Returns the highest secrecy of anything that a probe sends.
-    pub(crate) fn secrecy(&self) -> Secrecy {
+    pub fn secrecy(&self) -> Secrecy {
         self.written_values().into_iter().map(Written::secrecy_expanded).max().unwrap_or_default()
     }
 
     /// Returns whether the query holds a secret, and nothing else does.
-    pub(crate) fn has_secret_only_in_query(&self) -> bool {
+    pub fn has_secret_only_in_query(&self) -> bool {
         let mut secrets = self.written_values();
         secrets.retain(|value| value.secrecy_expanded() >= Secrecy::Secret);
         matches!(secrets[..], [Written::Path(_)])
     }
 
     /// Returns the HTTP check with its variables expanded, if the preset is `http` or `https`.
-    pub(crate) fn http_check(&self, environment: Environment<'_>) -> Option<HttpCheck> {
+    pub fn http_check(&self, environment: Environment<'_>) -> Option<HttpCheck> {
         Some(self.http_preset()?.to_http_check(self.server_name.clone(), environment))
     }
 
     /// Sets the script in `settings` for a target at `address`. For an HTTP preset, also sets the
     /// kind of check.
-    pub(crate) fn apply_to(
+    pub fn apply_to(
         &self,
         settings: &mut ProbeSettings,
         address: &HostPort,

@@ -3,23 +3,23 @@
 use crate::base::json::{Kind, Value};
 
 // The canonical key comes first in each of these lists.
-pub(crate) const TARGETS: [&str; 4] = ["targets", "servers", "services", "hosts"];
-pub(crate) const ADDRESS: [&str; 3] = ["address", "host", "ip"];
+pub const TARGETS: [&str; 4] = ["targets", "servers", "services", "hosts"];
+pub const ADDRESS: [&str; 3] = ["address", "host", "ip"];
 pub(super) const COMMENT: [&str; 2] = ["comment", "description"];
-pub(crate) const PAUSED: [&str; 2] = ["paused", "enabled"];
+pub const PAUSED: [&str; 2] = ["paused", "enabled"];
 
 // These have no canonical key of their own, because they are parts of the address.
-pub(crate) const PORT: [&str; 1] = ["port"];
-pub(crate) const PROTOCOL: [&str; 2] = ["type", "protocol"];
+pub const PORT: [&str; 1] = ["port"];
+pub const PROTOCOL: [&str; 2] = ["type", "protocol"];
 
 /// A spelling of `address` in a target, but a key of its own in `page`.
-pub(crate) const URL: &str = "url";
+pub const URL: &str = "url";
 
 /// The keys of `defaults` that may be at the top level instead.
-pub(crate) const TOP_LEVEL_DEFAULTS: [&str; 3] = ["interval", "timeout", "retries"];
+pub const TOP_LEVEL_DEFAULTS: [&str; 3] = ["interval", "timeout", "retries"];
 
 /// Returns the canonical key whose value `key` gives, in whole or in part.
-pub(crate) fn canonical_key(key: &str) -> &str {
+pub fn canonical_key(key: &str) -> &str {
     if PORT.contains(&key) || PROTOCOL.contains(&key) || key == URL {
         return ADDRESS[0];
     }
@@ -28,7 +28,7 @@ pub(crate) fn canonical_key(key: &str) -> &str {
 }
 
 /// Returns the value that `parent` has for the canonical `key`, however that is spelt.
-pub(crate) fn find_written<'v>(parent: Value<'v>, key: &str) -> Option<Value<'v>> {
+pub fn find_written<'v>(parent: Value<'v>, key: &str) -> Option<Value<'v>> {
     if key == TARGETS[0] && parent.kind() == Kind::Array {
         return Some(parent);
     }

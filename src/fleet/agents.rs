@@ -50,19 +50,19 @@ pub struct FleetAgent {
     /// Whether this is the built-in agent and was added implicitly, without being enabled in the
     /// fleet file. An implicitly added agent by default handles only the targets that must not be
     /// sent to all agents: heartbeats and targets with credentials.
-    pub(crate) is_implied: bool,
+    pub is_implied: bool,
     /// The downtime from which an outage of the site is announced. If `None`, `defaults` decides.
-    pub(crate) outage_after: Option<Duration>,
+    pub outage_after: Option<Duration>,
     /// The percentage of lost packets at which the line is degraded.
-    pub(crate) line_loss: Option<u32>,
+    pub line_loss: Option<u32>,
     /// The latency above which the line is degraded, in place of the learned limit.
-    pub(crate) line_latency: Option<Duration>,
+    pub line_latency: Option<Duration>,
     /// The networks of the main line. If there are none, no line counts as the backup.
-    pub(crate) main_line: Vec<Cidr>,
+    pub main_line: Vec<Cidr>,
     /// What the operator needs in an outage, such as the provider's phone number.
-    pub(crate) note: Option<String>,
+    pub note: Option<String>,
     /// Whether the site's outages are urgent. If `None`, `defaults` decides.
-    pub(crate) urgent: Option<bool>,
+    pub urgent: Option<bool>,
 }
 
 /// Whether an agent on a non-loopback address must have a key.
@@ -102,13 +102,13 @@ impl FleetAgent {
     }
 
     /// Returns the packet loss at which the agent's line is degraded.
-    pub(crate) fn loss_threshold(&self) -> LossThreshold {
+    pub fn loss_threshold(&self) -> LossThreshold {
         let per_mille = self.line_loss.map(|percent| u64::from(percent) * 10);
         per_mille.map_or(LossThreshold::default(), |per_mille| LossThreshold { per_mille })
     }
 
     /// Returns those settings of the agent's line that don't depend on its addresses.
-    pub(crate) fn line_settings(&self) -> LineSettings {
+    pub fn line_settings(&self) -> LineSettings {
         let symptoms = SymptomSettings {
             has_defaults: self.line_loss != Some(0),
             has_loss_limit: self.line_loss.is_some(),
@@ -232,7 +232,7 @@ fn is_within_site(target: &FleetTarget, fleet: &Fleet) -> bool {
 
 impl FleetTarget {
     /// Returns whether the target's host name has no domain, or one that is used in LANs.
-    pub(crate) fn has_local_name(&self) -> bool {
+    pub fn has_local_name(&self) -> bool {
         const LOCAL_DOMAINS: [&str; 6] =
             [".lan", ".local", ".home", ".home.arpa", ".internal", ".fritz.box"];
 

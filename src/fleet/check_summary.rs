@@ -11,7 +11,7 @@ use crate::model::{CheckKind, Want};
 impl FleetTarget {
     /// Returns the check's request and conditions, each with a label. The list is empty if the
     /// address says it all. The values must be escaped for display.
-    pub(crate) fn describe_check(&self) -> Vec<(&'static str, String)> {
+    pub fn describe_check(&self) -> Vec<(&'static str, String)> {
         if let Some(preset) = self.exchange.http_preset() {
             return vec![
                 ("Request", self.describe_request(preset)),
@@ -40,7 +40,7 @@ impl FleetTarget {
     }
 
     /// Returns the URL of an HTTP check without its secrets, or else the target's address.
-    pub(crate) fn shown_address(&self) -> String {
+    pub fn shown_address(&self) -> String {
         match self.exchange.http_preset() {
             Some(preset) => self.shown_url(self.address.host.clone(), preset).to_string(),
             None => self.full_address().to_string(),

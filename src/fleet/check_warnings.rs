@@ -8,7 +8,7 @@ use crate::model::script::preset::Preset;
 
 impl FleetTarget {
     /// Returns the warnings about the target's check, each starting with its name.
-    pub(crate) fn check_warnings(&self) -> Vec<String> {
+    pub fn check_warnings(&self) -> Vec<String> {
         let awaits_expiry = self.settings.cert_days.is_some_and(|days| days > 0);
         if awaits_expiry && !self.may_see_certificate() {
             return vec![format!(
@@ -21,7 +21,7 @@ impl FleetTarget {
     }
 
     /// Returns whether the check uses TLS, or is an HTTP check, which a redirect can lead to TLS.
-    pub(crate) fn may_see_certificate(&self) -> bool {
+    pub fn may_see_certificate(&self) -> bool {
         self.exchange.http_preset().is_some() || self.exchange.expand(&self.address).has_tls()
     }
 

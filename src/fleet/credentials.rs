@@ -17,13 +17,13 @@ use crate::model::script::preset::Preset;
 const NAMED_MAX: usize = 20;
 
 impl FleetTarget {
-    pub(crate) fn has_credentials(&self) -> bool {
+    pub fn has_credentials(&self) -> bool {
         self.exchange.http_preset().is_some_and(Preset::has_credentials)
     }
 
     /// Returns whether a password or token is given literally instead of through an environment
     /// variable.
-    pub(crate) fn has_literal_credentials(&self) -> bool {
+    pub fn has_literal_credentials(&self) -> bool {
         self.exchange.secrecy() == Secrecy::Credential
     }
 }

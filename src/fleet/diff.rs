@@ -22,7 +22,7 @@ type Entries = BTreeMap<String, Vec<[String; 3]>>;
 impl Fleet {
     /// Returns one line for each entry that was added, changed or removed since `before`, such as
     /// `c3-nas: interval 10s → 1m`. Changes beyond `LINES_MAX` are only counted, in a final line.
-    pub fn changes_since(&self, before: &Fleet) -> Vec<String> {
+    pub(crate) fn changes_since(&self, before: &Fleet) -> Vec<String> {
         let mut old_entries = before.entries_to_compare(self);
         // Move the old entries of renamed targets to their new names, so that these targets are
         // reported as changed rather than as removed and added.

@@ -41,7 +41,7 @@ pub struct FleetGroup {
 
 impl FleetGroup {
     /// Returns the title that the group gives to the site of one of its agents, if it gives any.
-    pub(crate) fn site_title(&self, agent: &Name) -> Option<String> {
+    pub fn site_title(&self, agent: &Name) -> Option<String> {
         let is_built_in = agent.as_str() == BUILT_IN;
         match (&self.title, self.agents.len()) {
             (Some(title), 1) => Some(title.clone()),
@@ -110,7 +110,7 @@ enum Membership {
 impl Selection {
     /// Creates a selection for querying the history of `group`. A target is included only for the
     /// periods in which it belonged to the group.
-    pub(crate) fn of_group(group: &Name) -> Selection {
+    pub fn of_group(group: &Name) -> Selection {
         Selection {
             targets: Some(HashSet::new()),
             allowed_agents: Some(HashSet::new()),
@@ -120,35 +120,35 @@ impl Selection {
     }
 
     /// Creates a selection of all targets, as one `agent` sees them.
-    pub(crate) fn of_agent(agent: &Name) -> Selection {
+    pub fn of_agent(agent: &Name) -> Selection {
         Selection { allowed_agents: Some(HashSet::from([agent.clone()])), ..Selection::default() }
     }
 
     /// Creates a selection of the whole fleet, without the time that targets spent in the groups
     /// among `hidden`.
-    pub(crate) fn except(hidden: &[Pattern]) -> Selection {
+    pub fn except(hidden: &[Pattern]) -> Selection {
         Selection { membership: Membership::Except(hidden.to_vec()), ..Selection::default() }
     }
 
     /// Limits queries about the past to the time that each target spent in `group`, or in no group
     /// if that is `None`.
-    pub(crate) fn within(self, group: Option<&Name>) -> Selection {
+    pub fn within(self, group: Option<&Name>) -> Selection {
         Selection { membership: Membership::Only(group.cloned()), ..self }
     }
 
     /// Returns whether the selection covers certain groups and nothing else.
-    pub(crate) fn has_only_groups(&self) -> bool {
+    pub fn has_only_groups(&self) -> bool {
         matches!(self.membership, Membership::Only(Some(_)))
             || (!self.patterns.is_empty() && self.patterns.iter().all(Pattern::is_group))
     }
 
     /// Returns whether all targets of `group` are selected, whatever their names.
-    pub(crate) fn has_group(&self, group: &Name) -> bool {
+    pub fn has_group(&self, group: &Name) -> bool {
         self.patterns.is_empty() || selects_group(&self.patterns, group)
     }
 
     /// Returns whether a target with this name and group is selected.
-    pub(crate) fn matches(&self, target: TargetAndGroup<'_>) -> bool {
+    pub fn matches(&self, target: TargetAndGroup<'_>) -> bool {
         let is_member = match &self.membership {
             Membership::Any => true,
             Membership::Only(group) => group.as_ref() == target.1,
@@ -159,13 +159,13 @@ impl Selection {
 
     /// Returns whether this selection includes the part of `target`'s history during which it
     /// belonged to `group`, or to no group if `group` is `None`.
-    pub(crate) fn has_part(&self, target: &CatalogueTarget, group: Option<&Name>) -> bool {
+    pub fn has_part(&self, target: &CatalogueTarget, group: Option<&Name>) -> bool {
         self.matches((&target.label, group))
     }
 
     /// If `target` is selected only as a member of `group`, returns the last name that it had
     /// there. Its current name may have been given to it by another group.
-    pub(crate) fn former_name<'t>(
+    pub fn former_name<'t>(
         &self,
         target: &'t CatalogueTarget,
         group: Option<&Name>,
@@ -175,7 +175,7 @@ impl Selection {
 
     /// Returns the periods in which the target's name or group matched this selection. Periods
     /// hidden by `remove --with-data` are omitted.
-    pub(crate) fn spans_of(&self, target: &CatalogueTarget) -> Spans {
+    pub fn spans_of(&self, target: &CatalogueTarget) -> Spans {
         let groups = target.groups().into_iter();
         let selected = groups.filter(|(_, group)| self.has_part(target, *group));
         Spans::new(selected.map(|(span, _)| span).collect())
@@ -183,7 +183,7 @@ impl Selection {
 
     /// Returns when a state of `target` that lasted from `since` to `until` began for this
     /// selection. That is later than `since` if the target was in another group at first.
-    pub(crate) fn visible_since(
+    pub fn visible_since(
         &self,
         catalogue: &Catalogue,
         target: &Name,
@@ -214,28 +214,22 @@ impl Selection {
     }
 
     /// Returns whether `name` is another group's agent, whose results of shared targets are hidden.
-    pub(crate) fn withholds_agent(&self, name: &Name) -> bool {
+    pub fn withholds_agent(&self, name: &Name) -> bool {
         self.withheld_agents.contains(name)
     }
 
     /// Returns whether `name` is that of a current agent outside this selection.
-    pub(crate) fn excludes_agent(&self, name: &Name) -> bool {
+    pub fn excludes_agent(&self, name: &Name) -> bool {
         self.excluded_agents.contains(name)
     }
 
     /// Returns the selected `agents`, followed by `others` if there are more.
-    pub(crate) fn list_agents<'n>(
-        &self,
-        agents: impl IntoIterator<Item = &'n Name>,
-    ) -> Vec<&'n str> {
+    pub fn list_agents<'n>(&self, agents: impl IntoIterator<Item = &'n Name>) -> Vec<&'n str> {
         list_selected(agents, |name| self.has_agent(name))
     }
 
     /// Returns the selected `targets`, followed by `others` if there are more.
-    pub(crate) fn list_targets<'n>(
-        &self,
-        targets: impl IntoIterator<Item = &'n Name>,
-    ) -> Vec<&'n str> {
+    pub fn list_targets<'n>(&self, targets: impl IntoIterator<Item = &'n Name>) -> Vec<&'n str> {
         list_selected(targets, |name| self.has_target(name))
     }
 }
@@ -316,7 +310,7 @@ impl Fleet {
     /// - It probes a selected target, and at least one pattern selects targets by name. For an agent
     ///   of another group, a target doesn't count if a member of a selected group probes it too.
     /// - It is in no group, and probes a selected target whose group has no agents.
-    pub fn select(&self, patterns: &[Pattern]) -> Selection {
+    pub(crate) fn select(&self, patterns: &[Pattern]) -> Selection {
         if patterns.contains(&Pattern::any()) {
             return Selection::default();
         }
@@ -424,7 +418,7 @@ impl Fleet {
     }
 
     /// Adds `agent` to the group called `name`, creating the group if necessary.
-    pub fn add_to_group(&mut self, agent: &Name, name: &Name) {
+    pub(crate) fn add_to_group(&mut self, agent: &Name, name: &Name) {
         match self.groups.iter_mut().find(|group| group.name == *name) {
             Some(group) if group.agents.contains(agent) => {}
             Some(group) => group.agents.push(agent.clone()),
@@ -458,7 +452,7 @@ impl Fleet {
     }
 
     /// Returns the names of the groups that `agent` is a member of.
-    pub fn groups_of(&self, agent: &Name) -> Vec<Name> {
+    pub(crate) fn groups_of(&self, agent: &Name) -> Vec<Name> {
         let groups = self.groups.iter().filter(|group| group.agents.contains(agent));
         groups.map(|group| group.name.clone()).collect()
     }
@@ -499,7 +493,7 @@ impl Fleet {
     /// for example because no other agent probes one of their targets. `patterns` are also deleted
     /// from the target lists of alerts, exports and maintenance windows, and any of these whose
     /// list becomes empty is removed.
-    pub fn remove_groups(&mut self, patterns: &[Pattern]) -> Vec<Name> {
+    pub(crate) fn remove_groups(&mut self, patterns: &[Pattern]) -> Vec<Name> {
         let (removed_groups, remaining): (Vec<_>, Vec<_>) = std::mem::take(&mut self.groups)
             .into_iter()
             .partition(|group| selects_group(patterns, &group.name));
@@ -532,14 +526,14 @@ impl Fleet {
     }
 
     /// Returns whether `pattern` matches any target or group.
-    pub fn matches_any(&self, pattern: &Pattern) -> bool {
+    pub(crate) fn matches_any(&self, pattern: &Pattern) -> bool {
         self.targets_matching(slice::from_ref(pattern)).next().is_some()
             || self.groups.iter().any(|group| pattern.matches_group(&group.name))
             || pattern.site().is_some_and(|agent| self.agent(&agent).is_some())
     }
 
     /// Returns the error message for a pattern that matches nothing, with a suggestion if possible.
-    pub fn no_match_message(&self, pattern: &str) -> String {
+    pub(crate) fn no_match_message(&self, pattern: &str) -> String {
         let mut used_groups = self.targets.iter().filter_map(|target| target.group.as_ref());
         if used_groups.any(|group| group.as_str() == pattern) {
             return format!("no target is named {pattern}: did you mean {GROUP}{pattern}?");

@@ -15,7 +15,7 @@ use crate::model::heartbeat::{GRACE, Heartbeat, PERIOD, RECORD_INTERVAL};
 impl FleetTarget {
     /// Returns the target's settings, filling in any unset ones from `defaults`. A heartbeat uses
     /// fixed settings instead, so that a single result is enough to change its state.
-    pub(crate) fn effective_settings(&self, defaults: Settings) -> Settings {
+    pub fn effective_settings(&self, defaults: Settings) -> Settings {
         if !self.kind.is_heartbeat() {
             let needs_line = self.settings.needs_line.or(self.kind.needs_line().then_some(true));
             return Settings { needs_line, ..self.settings }.or(defaults);

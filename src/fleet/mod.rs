@@ -11,7 +11,7 @@ use crate::base::hint;
 use crate::base::secret::Environment;
 use crate::base::text::{encoding, format_list};
 use crate::base::time_zone::Zone;
-use crate::config::parse_context::{Problem, locate_problems};
+use crate::config::parse_context::locate_problems;
 use crate::config::schema::{Entry, Keys, members_of};
 use crate::config::unknown_keys::parse_with_advice;
 use crate::config::{
@@ -24,7 +24,7 @@ use crate::model::maintenance::{GROUP, Maintenance};
 use crate::model::script::{SCRIPT_TIMEOUT, Script};
 use crate::model::{DownWhen, Name, ProbeSettings, SettingsInterner, Target, Want};
 
-mod agents;
+pub(crate) mod agents;
 mod assignment;
 mod catalogue;
 mod check_summary;
@@ -33,66 +33,67 @@ mod credentials;
 mod dependencies;
 mod diff;
 pub(crate) mod edit;
-mod groups;
+pub(crate) mod groups;
 mod heartbeats;
 mod import;
 mod maintenance;
 pub(crate) mod naming;
 mod receivers;
 mod rules;
-mod settings;
+pub(crate) mod settings;
 mod spellings;
 mod target_address;
-mod targets;
+pub(crate) mod targets;
 mod validate;
 mod written_secrets;
 mod zones;
 
-pub use agents::{BUILT_IN, Contact, FleetAgent, KeyRule, missing_key_message};
+pub use crate::config::Problem;
+pub use agents::KeyRule;
+pub(crate) use agents::{BUILT_IN, Contact, FleetAgent, missing_key_message};
 pub(crate) use assignment::{Location, Outcome, Placements, Sighting};
-pub use catalogue::Catalogue;
+pub(crate) use catalogue::Catalogue;
 pub(crate) use catalogue::{
     AgentNames, CatalogueFiles, CatalogueTarget, FORGOTTEN, MaintenancePeriod, Match, Matcher,
     Occurrences, Probing, RevisionKind, TargetId, former_name,
 };
-pub use groups::{FleetGroup, Selection};
+pub(crate) use groups::{FleetGroup, Selection};
 pub(crate) use import::{
     Check, DisabledRows, List, NO_PORT, RowTraits, USES_UDP, is_header_row, is_json, is_private,
-    parse_list, parse_list_with,
+    parse_list,
 };
-pub use import::{Service, SkipReason, parse_service_list};
-pub use settings::{Defaults, PageSettings, Settings};
-pub use target_address::default_target_name;
+pub(crate) use import::{Service, SkipReason, parse_service_list};
+pub(crate) use settings::{Defaults, PageSettings, Settings};
 pub(crate) use target_address::{
     SCHEMES_HINT, default_name_for, has_udp_scheme, parse_typed_address, require_interface,
     scheme_problem, unspoken_scheme,
 };
-pub use targets::FleetTarget;
+pub(crate) use targets::FleetTarget;
 pub(crate) use written_secrets::WrittenSecrets;
 
 /// The contents of a fleet file.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Fleet {
-    pub comment: Option<String>,
+    pub(crate) comment: Option<String>,
     /// The time zone in which times are displayed and parsed. `None` means UTC.
-    pub zone: Option<Zone>,
+    pub(crate) zone: Option<Zone>,
     /// The active agents. The built-in agent comes last, unless the file lists it explicitly.
-    pub agents: Vec<FleetAgent>,
+    pub(crate) agents: Vec<FleetAgent>,
     /// Agents that were invited but have not joined yet. They take no part in monitoring.
-    pub invited: Vec<FleetAgent>,
-    pub defaults: Defaults,
-    pub groups: Vec<FleetGroup>,
-    pub targets: Vec<FleetTarget>,
-    pub maintenance: Vec<Maintenance>,
-    pub alerts: Vec<AlertRule>,
-    pub export: Vec<ExportRule>,
-    pub page: PageSettings,
+    pub(crate) invited: Vec<FleetAgent>,
+    pub(crate) defaults: Defaults,
+    pub(crate) groups: Vec<FleetGroup>,
+    pub(crate) targets: Vec<FleetTarget>,
+    pub(crate) maintenance: Vec<Maintenance>,
+    pub(crate) alerts: Vec<AlertRule>,
+    pub(crate) export: Vec<ExportRule>,
+    pub(crate) page: PageSettings,
     /// The directory against which relative paths in the file are resolved.
-    pub base: PathBuf,
+    pub(crate) base: PathBuf,
     /// The history of changes to the fleet, needed to evaluate old results with the names and rules
     /// that applied at the time. It is empty until the fleet is loaded together with a data
     /// directory.
-    pub catalogue: Arc<Catalogue>,
+    pub(crate) catalogue: Arc<Catalogue>,
 }
 
 impl Default for Fleet {
@@ -209,11 +210,11 @@ impl Fleet {
 
     /// Serializes the fleet with one agent or target per line and a trailing newline. The output is
     /// deterministic and round-trips through [`parse_fleet`].
-    pub fn to_json(&self) -> String {
+    pub(crate) fn to_json(&self) -> String {
         format_file(members_of(self))
     }
 
-    pub fn target(&self, name: &Name) -> Option<&FleetTarget> {
+    pub(crate) fn target(&self, name: &Name) -> Option<&FleetTarget> {
         self.targets.iter().find(|target| target.name == *name)
     }
 
@@ -236,7 +237,7 @@ impl Fleet {
 
     /// Moves the agents for which `is_invited` returns true into [`Fleet::invited`], and the rest
     /// into [`Fleet::agents`]. An agent counts as invited until it has joined.
-    pub fn set_invited(&mut self, is_invited: impl Fn(&FleetAgent) -> bool) {
+    pub(crate) fn set_invited(&mut self, is_invited: impl Fn(&FleetAgent) -> bool) {
         self.agents.append(&mut self.invited);
         self.agents.sort_by_key(FleetAgent::is_built_in);
         (self.invited, self.agents) = self.agents.drain(..).partition(is_invited);
@@ -250,7 +251,7 @@ impl Fleet {
     ///
     /// Fails if this is the only agent of a target or group, or if it is the built-in agent and
     /// there is no other. The fleet is then left unchanged.
-    pub fn remove_agent(&mut self, name: &Name) -> Result<bool, String> {
+    pub(crate) fn remove_agent(&mut self, name: &Name) -> Result<bool, String> {
         if let Some((reason, remedy)) = self.need_for(name) {
             return Err(format!("{reason}: {remedy}"));
         }
@@ -307,7 +308,7 @@ impl Fleet {
     /// inherited timeout is capped at the target's interval.
     ///
     /// Environment variables are not expanded, so a check that needs one is disabled.
-    pub fn resolved(&self, target: &FleetTarget) -> Target {
+    pub(crate) fn resolved(&self, target: &FleetTarget) -> Target {
         self.resolved_in(target, &|_| None)
     }
 
@@ -335,6 +336,18 @@ impl Fleet {
             if resolved.has_exchange() { SCRIPT_TIMEOUT } else { TIMEOUT_DEFAULT };
         resolved.timeout = settings.timeout.unwrap_or(default_timeout).min(interval);
         Target::new(target.name.clone(), target.address.clone(), resolved)
+    }
+
+    /// Returns the targets in file order, with all defaults filled in. A check that needs an
+    /// environment variable is disabled.
+    pub fn targets(&self) -> impl Iterator<Item = Target> {
+        self.targets.iter().map(|target| self.resolved(target))
+    }
+
+    /// Returns the targets that `agent` probes, in file order.
+    #[cfg(test)]
+    pub(crate) fn probed_by(&self, agent: &Name) -> impl Iterator<Item = &FleetTarget> {
+        self.targets.iter().filter(|target| target.probed_by(agent))
     }
 
     /// Returns the targets assigned to `agent`, in their [resolved](Fleet::resolved) form.
@@ -369,14 +382,9 @@ impl Fleet {
         })
     }
 
-    /// Returns the targets that `agent` probes, in file order.
-    pub fn probed_by(&self, agent: &Name) -> impl Iterator<Item = &FleetTarget> {
-        self.targets.iter().filter(|target| target.probed_by(agent))
-    }
-
     /// Returns the path of the agent's key file as written in the fleet file, falling back to the
     /// one in `defaults`. The built-in agent has no key.
-    pub fn key_file_of<'a>(&'a self, agent: &'a FleetAgent) -> Option<&'a str> {
+    pub(crate) fn key_file_of<'a>(&'a self, agent: &'a FleetAgent) -> Option<&'a str> {
         if agent.is_built_in() {
             return None;
         }
@@ -384,7 +392,7 @@ impl Fleet {
     }
 
     /// Returns a warning if the fleet has targets but no agent to probe them.
-    pub fn no_agent_warning(&self) -> Option<String> {
+    pub(crate) fn no_agent_warning(&self) -> Option<String> {
         let is_unprobed = self.agents.is_empty() && !self.targets.is_empty();
         is_unprobed.then(|| "there is no agent to probe the targets".to_string())
     }

@@ -40,25 +40,25 @@ const COMBINING_DIAERESIS: char = '\u{308}';
 
 /// Derives a target name from `address`. A name that would start with `-` gets the prefix `ip6`, so
 /// that it can't be mistaken for a command-line option.
-pub(crate) fn name_after(address: &TargetAddress) -> String {
+pub fn name_after(address: &TargetAddress) -> String {
     let name = default_name_for(address);
     if name.starts_with('-') { format!("ip6{name}") } else { name }
 }
 
 /// Returns the title for a target that the user called `text`, if that can't be its name.
-pub(crate) fn title(text: &str) -> Option<String> {
+pub fn title(text: &str) -> Option<String> {
     Some(to_title(text)).filter(|title| !title.is_empty() && sanitize(text) != text)
 }
 
 /// Returns whether `text` has letters that can't be transliterated for use in a name, such as
 /// Cyrillic or Chinese characters.
-pub(crate) fn loses_letters(text: &str) -> bool {
+pub fn loses_letters(text: &str) -> bool {
     text.chars().any(|letter| letter.is_alphanumeric() && transliterate(letter).is_none())
 }
 
 /// Converts free text to a name: `Web shop` becomes `Web-shop`, and `Küche` becomes `Kueche`.
 /// Returns an empty string if nothing recognizable is left.
-pub(crate) fn sanitize(text: &str) -> String {
+pub fn sanitize(text: &str) -> String {
     if text.parse::<Name>().is_ok() {
         return text.trim_start_matches('-').to_string();
     }

@@ -148,7 +148,7 @@ impl Default for AlertRule {
             is_on_given: false,
             is_json_explicit: false,
             targets: vec![Pattern::any()],
-            way: DeliveryMethod::Run(Vec::new()),
+            method: DeliveryMethod::Run(Vec::new()),
             headers: Vec::new(),
             proxy: None,
             timeout: Duration::from_secs(30),
@@ -176,11 +176,11 @@ impl Entry for AlertRule {
         if self.is_json_explicit {
             keys.always(&["body"]);
         }
-        let mut method = MethodKeys::new(self.way.clone());
+        let mut method = MethodKeys::new(self.method.clone());
         method.visit(keys);
-        self.way = method.into_method();
+        self.method = method.into_method();
         self.is_json_explicit |=
-            keys.given("body").is_some() && self.form() == Some(&PayloadFormat::Json);
+            keys.given("body").is_some() && self.format() == Some(&PayloadFormat::Json);
         keys.describe("additional headers for a webhook");
         keys.headers("headers", &mut self.headers);
         keys.describe(PROXY_DESCRIPTION);
@@ -201,7 +201,7 @@ impl Entry for AlertRule {
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         check_method_keys(object);
-        match &self.way {
+        match &self.method {
             DeliveryMethod::Webhook { url, body } => {
                 if let Some(Err(message)) = url.literal().map(|endpoint| body.check(&endpoint.url))
                 {
@@ -224,11 +224,12 @@ impl Entry for AlertRule {
                 "\"alive\" requires \"repeat\", which sets how often it is sent",
             );
         }
-        if self.on.contains(&EventKind::Alive) && self.form() == Some(&PayloadFormat::PagerDuty) {
+        if self.on.contains(&EventKind::Alive) && self.format() == Some(&PayloadFormat::PagerDuty) {
             object.problem_at_key("on", "\"alive\" would open an incident that never ends");
         }
 
-        if matches!(&self.way, DeliveryMethod::Run(command) if has_unescaped_backslash(command)) {
+        if matches!(&self.method, DeliveryMethod::Run(command) if has_unescaped_backslash(command))
+        {
             object.problem_at_key("run", "write each backslash twice: C:\\\\tools\\\\notify.exe");
         }
     }

@@ -56,7 +56,7 @@ fn as_settings(probe: &Target, rules: Rules) -> Settings {
 
 impl Fleet {
     /// Returns the rules that currently apply to `target`.
-    pub fn rules_of(&self, target: &FleetTarget) -> Rules {
+    pub(crate) fn rules_of(&self, target: &FleetTarget) -> Rules {
         rules(self.settings_of(target), target.want)
     }
 
@@ -71,7 +71,7 @@ impl Fleet {
     }
 
     /// Returns a copy of `target` in which every default is written out, for display.
-    pub fn in_force(&self, target: &FleetTarget) -> FleetTarget {
+    pub(crate) fn in_force(&self, target: &FleetTarget) -> FleetTarget {
         let mut shown = target.clone();
         shown.urgent.get_or_insert(self.is_urgent_by_default());
         shown.outage_after = self.outage_after(target.outage_after);
@@ -116,7 +116,7 @@ impl Fleet {
     }
 
     /// Returns how far back results must be read to determine every target's state at a given time.
-    pub fn lookback(&self) -> Duration {
+    pub(crate) fn lookback(&self) -> Duration {
         lookback(self.targets.iter().map(|target| self.rules_of(target)))
     }
 
@@ -139,7 +139,7 @@ impl Fleet {
 impl Catalogue {
     /// Returns how far back results must be read to determine every target's state at `at`. Unlike
     /// [`Fleet::lookback`], this uses the targets and rules that applied at that time.
-    pub(crate) fn lookback(&self, at: Wall) -> Duration {
+    pub fn lookback(&self, at: Wall) -> Duration {
         let existing = self.targets().filter(|target| {
             target.added() <= at && target.removed().is_none_or(|removed| at < removed)
         });

@@ -30,12 +30,12 @@ pub struct Settings {
     pub down_when: Option<DownWhen>,
     pub cert_days: Option<u32>,
     /// This key is not available in `defaults`.
-    pub(crate) needs_line: Option<bool>,
+    pub needs_line: Option<bool>,
     /// The `urgent` of [`Defaults`], whose released shape can't gain a field. Targets and agents
     /// have fields of their own.
-    pub(crate) urgent_by_default: Option<bool>,
+    pub urgent_by_default: Option<bool>,
     /// The same for `outage_after`.
-    pub(crate) outage_after_by_default: Option<Duration>,
+    pub outage_after_by_default: Option<Duration>,
 }
 
 impl Settings {
@@ -150,7 +150,7 @@ pub struct PageSettings {
 
 impl PageSettings {
     /// Returns the address of the page at the relative `path`, or `None` without a `url`.
-    pub(crate) fn link_to(&self, path: &str) -> Option<String> {
+    pub fn link_to(&self, path: &str) -> Option<String> {
         Some(format!("{}/{path}", self.url.as_ref()?.to_link().trim_end_matches('/')))
     }
 }

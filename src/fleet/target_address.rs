@@ -71,7 +71,7 @@ const TCP_PORTS: [u16; 15] =
     [22, 23, 80, 443, 445, 3389, 8080, 8443, 647, 2083, 4460, 4740, 8126, 10161, 10162];
 
 /// Tells the user what to write in place of a UDP service.
-pub(crate) const SCHEMES_HINT: &str = "instead of a UDP service, check its host with ping://HOST, \
+pub const SCHEMES_HINT: &str = "instead of a UDP service, check its host with ping://HOST, \
     or a TCP port with HOST:PORT; the other schemes are dns, tls, http, https, ssh, smtp, imap, \
     pop3, ftp, redis, mysql and postgres";
 
@@ -93,7 +93,7 @@ fn scheme_in(text: &str) -> Option<String> {
 }
 
 /// Returns whether `text` contains the URL of a UDP service.
-pub(crate) fn has_udp_scheme(text: &str) -> bool {
+pub fn has_udp_scheme(text: &str) -> bool {
     let (_, rest) = text.split_once("://").unwrap_or_default();
     let authority = rest.split(['/', '?', '#', ' ', '\t']).next().unwrap_or_default();
     let after_brackets = authority.rsplit(']').next().unwrap_or_default();
@@ -103,7 +103,7 @@ pub(crate) fn has_udp_scheme(text: &str) -> bool {
 }
 
 /// Returns the scheme of the URL in `text` if it names a protocol that no check speaks.
-pub(crate) fn unspoken_scheme(text: &str) -> Option<String> {
+pub fn unspoken_scheme(text: &str) -> Option<String> {
     let scheme = scheme_in(text)?;
     let is_spoken = scheme_defaults(&scheme).preset.is_some() || CHECK_SCHEMES.contains(&&*scheme);
     (!is_spoken).then_some(scheme)
@@ -112,7 +112,7 @@ pub(crate) fn unspoken_scheme(text: &str) -> Option<String> {
 /// Returns a message if `text` contains a URL whose scheme looks misspelled, or is that of a UDP
 /// service. That could otherwise go unnoticed, because the parser treats an unknown scheme as a
 /// plain TCP check.
-pub(crate) fn scheme_problem(text: &str) -> Option<String> {
+pub fn scheme_problem(text: &str) -> Option<String> {
     let scheme = unspoken_scheme(text)?;
     if has_udp_scheme(text) {
         return Some(format!("{scheme}:// needs UDP, which can't be checked; {SCHEMES_HINT}"));
@@ -219,7 +219,7 @@ pub fn parse_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
 
 /// Parses an address or a URL that a user typed. Unlike [`parse_address`], it refuses
 /// addresses that are valid but unlikely to check what the user means.
-pub(crate) fn parse_typed_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
+pub fn parse_typed_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
     if let Some(message) = scheme_problem(text) {
         return Err(message);
     }
@@ -229,7 +229,7 @@ pub(crate) fn parse_typed_address(text: &str) -> Result<(TargetAddress, Exchange
 }
 
 /// Fails for a link-local address without its interface, because no probe could reach it.
-pub(crate) fn require_interface(host: &Host) -> Result<(), String> {
+pub fn require_interface(host: &Host) -> Result<(), String> {
     if matches!(host, Host::Ip(IpAddr::V6(ip)) if ip.is_unicast_link_local()) {
         return Err("expected a link-local address with its interface, such as [fe80::7%eth0]:22"
             .to_string());
@@ -362,7 +362,7 @@ pub fn default_target_name(address: &HostPort) -> String {
 }
 
 /// Returns the default name for a target of any kind, such as `10.0.0.7-443` or `10.0.0.7-ping`.
-pub(crate) fn default_name_for(address: &TargetAddress) -> String {
+pub fn default_name_for(address: &TargetAddress) -> String {
     let suffix = match address.kind {
         CheckKind::Ping => "ping",
         CheckKind::Dns(_) => "dns",

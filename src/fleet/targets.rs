@@ -35,30 +35,30 @@ pub struct FleetTarget {
     pub group_agents: Option<Vec<Name>>,
     /// The agents that the manager has chosen for a target that names none, unless it is probed by
     /// all agents.
-    pub(crate) assignment: Option<Arc<Assignment>>,
+    pub assignment: Option<Arc<Assignment>>,
     /// Whether the built-in agent skips this target even when it is assigned to all agents. Set if
     /// the built-in agent is not enabled in the fleet file.
-    pub(crate) skips_built_in: bool,
+    pub skips_built_in: bool,
     /// Whether the target's group is not declared, and its name resembles another group's.
-    pub(crate) has_misspelt_group: bool,
+    pub has_misspelt_group: bool,
     /// Whether `down_when` is `any`, in the target's own entry or in `defaults`.
-    pub(crate) is_down_on_any: bool,
+    pub is_down_on_any: bool,
     pub depends_on: Vec<Name>,
     pub group: Option<Name>,
     pub tags: Vec<Name>,
     /// The target's previous name, for renames that can't be detected automatically.
     pub was: Option<Name>,
     /// The text that people read instead of the name. It is outside text, and must be escaped.
-    pub(crate) title: Option<String>,
+    pub title: Option<String>,
     /// Whether the probes are stopped.
-    pub(crate) paused: bool,
-    pub(crate) goal: Option<TargetGoal>,
+    pub paused: bool,
+    pub goal: Option<TargetGoal>,
     /// Whether the target has `alerts=false`, which mutes it for good.
-    pub(crate) has_alerts_off: bool,
+    pub has_alerts_off: bool,
     /// Whether the target's outages are urgent. If `None`, `defaults` decides.
-    pub(crate) urgent: Option<bool>,
+    pub urgent: Option<bool>,
     /// The downtime from which an outage is announced. If `None`, `defaults` decides.
-    pub(crate) outage_after: Option<Duration>,
+    pub outage_after: Option<Duration>,
 }
 
 impl FleetTarget {
@@ -68,12 +68,12 @@ impl FleetTarget {
 
     /// Creates a target from a full address, which also determines the kind of check. For example,
     /// `ping://printer` creates a ping target.
-    pub(crate) fn at(name: Name, address: TargetAddress) -> FleetTarget {
+    pub fn at(name: Name, address: TargetAddress) -> FleetTarget {
         FleetTarget { kind: address.kind, ..FleetTarget::new(name, address.endpoint) }
     }
 
     /// Returns the address as users write it, such as `ping://printer`.
-    pub(crate) fn full_address(&self) -> TargetAddress {
+    pub fn full_address(&self) -> TargetAddress {
         TargetAddress::new(&self.address, &self.kind)
     }
 

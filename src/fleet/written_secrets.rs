@@ -11,10 +11,10 @@ use crate::model::alert::{AlertRule, DeliveryMethod, PayloadFormat};
 
 /// The secrets and possible secrets in a fleet file, each with the entry that has it.
 #[derive(Default)]
-pub(crate) struct WrittenSecrets<'f>(Vec<(Selector, Written<'f>)>);
+pub struct WrittenSecrets<'f>(Vec<(Selector, Written<'f>)>);
 
 impl<'f> WrittenSecrets<'f> {
-    pub(crate) fn of(fleet: &'f Fleet) -> WrittenSecrets<'f> {
+    pub fn of(fleet: &'f Fleet) -> WrittenSecrets<'f> {
         let mut secrets = WrittenSecrets::default();
         for target in &fleet.targets {
             secrets.add(Section::Target, &target.name, target.exchange.written_values());
@@ -41,12 +41,12 @@ impl<'f> WrittenSecrets<'f> {
         self.0.extend(values.into_iter().map(|it| (Selector::new(section, name.as_str()), it)));
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Returns whether any of the secrets is more than a possible one, or is marked as a secret.
-    pub(crate) fn has_certain(&self) -> bool {
+    pub fn has_certain(&self) -> bool {
         let mut texts = Vec::new();
         for (_, value) in &self.0 {
             match *value {
@@ -61,14 +61,14 @@ impl<'f> WrittenSecrets<'f> {
     }
 
     /// Returns the entries that have the secrets, as commands name them.
-    pub(crate) fn entries(&self) -> Vec<String> {
+    pub fn entries(&self) -> Vec<String> {
         let mut entries: Vec<String> = self.0.iter().map(|(entry, _)| entry.to_string()).collect();
         entries.dedup();
         entries
     }
 
     /// Returns the highest secrecy among the secrets that `earlier` doesn't have.
-    pub(crate) fn added_since(&self, earlier: &WrittenSecrets<'f>) -> Secrecy {
+    pub fn added_since(&self, earlier: &WrittenSecrets<'f>) -> Secrecy {
         let known: HashSet<Written<'f>> = earlier.0.iter().map(|(_, value)| *value).collect();
         let added = self.0.iter().map(|(_, value)| value).filter(|value| !known.contains(value));
         added.map(|value| value.secrecy_in_file()).max().unwrap_or_default()
@@ -78,10 +78,10 @@ impl<'f> WrittenSecrets<'f> {
 fn receiver_values(rule: &AlertRule) -> Vec<Written<'_>> {
     let mut values: Vec<Written<'_>> = rule.headers.iter().map(|header| header.written()).collect();
     values.extend(rule.proxy.as_ref().map(|url| Written::Url(url.source())));
-    if let Some(text) = rule.form().and_then(PayloadFormat::custom_template) {
+    if let Some(text) = rule.format().and_then(PayloadFormat::custom_template) {
         values.push(Written::Opaque(text));
     }
-    match &rule.way {
+    match &rule.method {
         DeliveryMethod::Run(command) => {
             values.extend(command.first().map(|program| Written::Program(program)));
             values.extend(command.iter().skip(1).map(|argument| Written::Opaque(argument)));

@@ -42,7 +42,7 @@ pub struct Channel {
     /// The capabilities listed in the peer's hello, if any.
     pub capabilities: Option<Capabilities>,
     /// The peer's own IP address as reported in its hello message, if any.
-    pub(crate) reported_addr: Option<IpAddr>,
+    pub reported_addr: Option<IpAddr>,
     pub key: Option<Key>,
     /// A secret that is unique to this session and known only to its two ends.
     pub session_secret: [u8; 32],
@@ -58,7 +58,7 @@ pub struct Channel {
 impl Channel {
     /// Turns off encryption and the compact form, for a connection whose two ends are in the same
     /// process. Both ends must call this directly after the handshake.
-    pub(crate) fn in_process(mut self) -> Channel {
+    pub fn in_process(mut self) -> Channel {
         self.reader.opener = None;
         self.reader.expander = None;
         self.writer.sealer = None;
@@ -88,7 +88,7 @@ pub struct ChannelReader {
     /// The remaining lines of the last compact one.
     expanded: VecDeque<String>,
     /// Whether the stream has ended in an orderly way, as opposed to a reset or a timeout.
-    pub(crate) is_closed: bool,
+    pub is_closed: bool,
 }
 
 impl ChannelReader {
@@ -118,7 +118,7 @@ impl ChannelReader {
 
     /// Like [`ChannelReader::wait`], but leaves a compact line as it is. This suffices for an agent,
     /// which is then built without the code that restores such lines.
-    pub(crate) fn receive(&mut self, until: Mono, peer: &str) -> Result<bool, Error> {
+    pub fn receive(&mut self, until: Mono, peer: &str) -> Result<bool, Error> {
         let idle_timeout = Duration::from_secs(IDLE_TIMEOUT_S);
         self.stream().deadline = until.min(self.stream().last_received.after(idle_timeout));
         match self.lines.read_line() {
@@ -166,7 +166,7 @@ pub struct ChannelWriter {
     /// Shortens outgoing lines, if the peer is a manager that can restore them.
     compactor: Option<Box<Compactor>>,
     /// Whether the peer is a manager that takes a blank line as a keepalive.
-    pub(crate) takes_blanks: bool,
+    pub takes_blanks: bool,
 }
 
 impl ChannelWriter {
@@ -246,18 +246,8 @@ impl LocalEndpoint<'_> {
 /// selects the key, and is advanced when the handshake fails.
 ///
 /// If `keys` is `None`, a loopback name such as `localhost` must resolve to a loopback address.
+/// `observe` gets the outcome of the TCP connection attempt.
 pub fn dial(
-    resolver: &Resolver,
-    address: &HostPort,
-    keys: Option<Vec<Key>>,
-    key_index: &mut usize,
-    me: &LocalEndpoint<'_>,
-) -> Result<Channel, Error> {
-    dial_observed(resolver, address, keys, key_index, me, &mut |_| {})
-}
-
-/// Like [`dial`], but also passes the outcome of the TCP connection attempt to `observe`.
-pub(crate) fn dial_observed(
     resolver: &Resolver,
     address: &HostPort,
     keys: Option<Vec<Key>>,
@@ -324,7 +314,7 @@ pub fn accept_handshake<T>(
 }
 
 /// Like [`accept_handshake`], but passes the peer's complete `ProvenHello` to `admit`.
-pub(crate) fn accept_proven<T>(
+pub fn accept_proven<T>(
     stream: impl Into<Arc<TcpStream>>,
     me: &LocalEndpoint<'_>,
     select_key: impl FnOnce(&Open) -> Result<Option<Key>, Refusal>,
@@ -512,7 +502,7 @@ mod tests {
             name: &"attic".parse().unwrap(),
             instance: Id(1),
         };
-        let refused = dial(&resolver, &address, None, &mut 0, &me);
+        let refused = dial(&resolver, &address, None, &mut 0, &me, &mut |_| {});
         let text = refused.err().unwrap().to_string();
         assert!(text.contains("is not a loopback address here"), "{text}");
     }

@@ -4,31 +4,31 @@
 //! The submodules are declared in layers, lowest first. No module depends on a higher layer.
 
 #[macro_use]
-pub mod evaluate;
-pub mod fleet_file;
-pub mod silences;
+pub(crate) mod evaluate;
+pub(crate) mod fleet_file;
+pub(crate) mod silences;
 
 pub(crate) mod gate;
 
-pub mod board;
+pub(crate) mod board;
 pub(crate) mod wording;
 
 pub mod store;
 
-pub mod alerts;
-pub mod collect;
-pub mod export;
-pub mod runtime;
-pub mod shared;
+pub(crate) mod alerts;
+pub(crate) mod collect;
+pub(crate) mod export;
+pub(crate) mod runtime;
+pub(crate) mod shared;
 
-pub mod history;
+pub(crate) mod history;
 
-pub mod view;
+pub(crate) mod view;
 
-pub mod command;
+pub(crate) mod command;
 
-pub use command::{COMMANDS, main};
+pub use command::main;
 
 #[cfg(test)]
 #[path = "../sim/fakes/manager.rs"]
-pub mod simulated;
+pub(crate) mod simulated;

@@ -33,8 +33,8 @@ const HEARTBEAT_EXPECTED: &str = "expected heartbeat:PERIOD with a period from 5
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct TargetAddress {
     /// The host and port that are contacted.
-    pub(crate) endpoint: HostPort,
-    pub(crate) kind: CheckKind,
+    pub endpoint: HostPort,
+    pub kind: CheckKind,
 }
 
 text_fields!(TargetAddress);
@@ -42,7 +42,7 @@ text_fields!(TargetAddress);
 impl TargetAddress {
     /// Returns the address of a target. Settings of `kind` that are not part of the address syntax,
     /// such as the expected DNS answer, are dropped.
-    pub(crate) fn new(endpoint: &HostPort, kind: &CheckKind) -> TargetAddress {
+    pub fn new(endpoint: &HostPort, kind: &CheckKind) -> TargetAddress {
         let mut kind = if kind.uses_tcp() { CheckKind::Tcp } else { kind.clone() };
         match &mut kind {
             CheckKind::Dns(check) => check.answer = None,
@@ -54,7 +54,7 @@ impl TargetAddress {
     }
 
     /// Parses a host name or IP address without a port as the address of a ping target.
-    pub(crate) fn ping(host: &str) -> Result<TargetAddress, String> {
+    pub fn ping(host: &str) -> Result<TargetAddress, String> {
         refuse_variable_in_host(host)?;
         let endpoint = with_port(host, PING_PLACEHOLDER_PORT).ok_or(PING_EXPECTED)?;
         Ok(TargetAddress { endpoint, kind: CheckKind::Ping })
@@ -62,7 +62,7 @@ impl TargetAddress {
 
     /// Extracts the period or schedule after `heartbeat:`, without validating it. Returns `None` for
     /// any other text, including a `host:port` address whose host is named `heartbeat`.
-    pub(crate) fn heartbeat_period(text: &str) -> Option<&str> {
+    pub fn heartbeat_period(text: &str) -> Option<&str> {
         let (scheme, period) = text.split_once(':')?;
         let is_port = period.bytes().all(|byte| byte.is_ascii_digit());
         (scheme.eq_ignore_ascii_case("heartbeat") && !is_port).then_some(period)

@@ -8,7 +8,7 @@
 use crate::base::keyword::words;
 
 /// The most threads and child processes that probes may use.
-pub(crate) const TASKS_MAX: u32 = 8192;
+pub const TASKS_MAX: u32 = 8192;
 /// The most of them that the [`LINGERING`] classes may use together. It suffices for 10,000
 /// unresponsive targets at the default interval and timeout, and bounds the memory of their stacks.
 const LINGERING_TASKS_MAX: u32 = 3040;
@@ -30,7 +30,7 @@ const PARTS: u32 = 32;
 
 /// The limits that the operating system imposes on a process. `None` means unlimited or unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Limits {
+pub struct Limits {
     pub descriptors: Option<u64>,
     /// The limit on threads and child processes together.
     pub tasks: Option<u64>,
@@ -39,7 +39,7 @@ pub(crate) struct Limits {
 
 words! {
     /// Something that probes can run out of. Its text explains a shortage to the operator.
-    pub(crate) enum Resource {
+    pub enum Resource {
         Descriptors = "not enough file descriptors; raise ulimit -n or LimitNOFILE",
         Tasks = "not enough threads and processes; add an agent or raise TasksMax",
         Memory = "not enough memory; add an agent or raise MemoryMax",
@@ -49,7 +49,7 @@ words! {
 
 /// An amount of each [`Resource`]. Memory is in KiB.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Cost([u32; 4]);
+pub struct Cost([u32; 4]);
 
 impl Cost {
     /// A thread, with its stacks in the process and in the kernel.
@@ -83,7 +83,7 @@ impl Cost {
 
 /// The kinds of work that compete for the budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Class {
+pub enum Class {
     /// A probe that confirms a change of state.
     Confirming,
     /// A probe of a target whose last probe succeeded quickly.
@@ -127,7 +127,7 @@ const SHARES: [Share; 7] = [
 
 /// A request for resources.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Claim {
+pub struct Claim {
     pub class: Class,
     pub cost: Cost,
     /// What the same work already holds.
@@ -144,7 +144,7 @@ impl Claim {
 
 /// Tracks what each class uses and waits for.
 #[derive(Debug, Default)]
-pub(crate) struct Ledger {
+pub struct Ledger {
     /// The capacity before anything was [set aside](Ledger::set_aside).
     full_capacity: Cost,
     capacity: Cost,

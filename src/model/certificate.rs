@@ -23,7 +23,7 @@ object_fields!(Tls: version <= TEXT_LEN_MAX, cipher <= TEXT_LEN_MAX, certificate
 impl Tls {
     /// Returns whether this handshake would hide a worse certificate that `earlier` found behind a
     /// redirect. A probe that fails may not have come as far as that server.
-    pub(crate) fn may_hide(&self, earlier: &Tls, now: Wall) -> bool {
+    pub fn may_hide(&self, earlier: &Tls, now: Wall) -> bool {
         let (Some(own), Some(earlier)) = (&self.certificate, &earlier.certificate) else {
             return false;
         };
@@ -46,7 +46,7 @@ pub struct Certificate {
     /// The result of verifying the chain. Older agents do not report it.
     pub trust: Option<Trust>,
     /// The server that presented the certificate, if an HTTP check was redirected to it.
-    pub(crate) redirect: Option<String>,
+    pub redirect: Option<String>,
 }
 
 object_fields!(Certificate: until, from, issuer <= TEXT_LEN_MAX, flaw, trust, redirect <= TEXT_LEN_MAX);
@@ -57,7 +57,7 @@ impl Certificate {
     /// This is at most a fifth of the certificate's lifetime. Most ACME clients renew when a third is
     /// left, but Traefik and Cloudflare wait until little more than a fifth is. A short-lived
     /// certificate therefore causes a warning only if its renewal is overdue.
-    pub(crate) fn default_warning_lead(&self) -> Duration {
+    pub fn default_warning_lead(&self) -> Duration {
         let lead = Duration::from_secs(86_400) * CERT_DAYS_DEFAULT;
         self.from.map_or(lead, |from| lead.min(self.until.since(from) / 5))
     }
@@ -65,12 +65,12 @@ impl Certificate {
     /// Returns whether this certificate needs attention more urgently than `other`. Invalid ones
     /// come first, then those that are due for renewal, then untrusted ones, and then the earliest
     /// to expire.
-    pub(crate) fn is_worse_than(&self, other: &Certificate, now: Wall) -> bool {
+    pub fn is_worse_than(&self, other: &Certificate, now: Wall) -> bool {
         self.rank(now) < other.rank(now)
     }
 
     /// Returns why clients would refuse the chain, if the agent could tell that they would.
-    pub(crate) fn distrust(&self) -> Option<Trust> {
+    pub fn distrust(&self) -> Option<Trust> {
         self.trust.filter(|trust| *trust != Trust::Trusted && !trust.is_inconclusive())
     }
 

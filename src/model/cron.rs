@@ -118,7 +118,7 @@ impl Field {
 
 /// The schedule of a crontab entry, such as `30 2 * * 1-5`. The default never starts.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Cron {
+pub struct Cron {
     /// The schedule as it was written, with single spaces between the fields, and with 7 for a
     /// Sunday that ends a range.
     text: String,

@@ -27,7 +27,7 @@ words! {
 
 impl RecordType {
     /// Returns the number that identifies the type in DNS messages.
-    pub(crate) fn code(self) -> u16 {
+    pub fn code(self) -> u16 {
         match self {
             RecordType::A => 1,
             RecordType::Ns => 2,
@@ -39,7 +39,7 @@ impl RecordType {
         }
     }
 
-    pub(crate) fn from_code(code: u16) -> Option<RecordType> {
+    pub fn from_code(code: u16) -> Option<RecordType> {
         RecordType::ALL.into_iter().find(|record_type| record_type.code() == code)
     }
 }
@@ -48,10 +48,10 @@ impl RecordType {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DnsCheck {
     /// The name in ASCII form without a final dot, or `.` for the root.
-    pub(crate) name: String,
-    pub(crate) record_type: RecordType,
+    pub name: String,
+    pub record_type: RecordType,
     /// A record that must be in the reply, as the user wrote it.
-    pub(crate) answer: Option<String>,
+    pub answer: Option<String>,
 }
 
 impl DnsCheck {
@@ -76,7 +76,7 @@ impl DnsCheck {
     }
 
     /// Checks that `text` is a valid expected answer for this check's record type.
-    pub(crate) fn validate_answer(&self, text: &str) -> Result<String, String> {
+    pub fn validate_answer(&self, text: &str) -> Result<String, String> {
         if self.normalize_answer(text).is_some() {
             return Ok(text.to_string());
         }
@@ -96,7 +96,7 @@ impl DnsCheck {
     ///
     /// `record` is the record's data as in a zone file, with names in lower case and without final
     /// dots.
-    pub(crate) fn accepts(&self, record: &str) -> bool {
+    pub fn accepts(&self, record: &str) -> bool {
         let Some(answer) = &self.answer else {
             return true;
         };

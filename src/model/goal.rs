@@ -70,7 +70,7 @@ impl Field for Goal {
 
 /// The `goal` of a target, which overrides that of its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum TargetGoal {
+pub enum TargetGoal {
     Own(Goal),
     /// `"goal": false`. The target gets no verdict, and doesn't affect that of its group.
     Exempt,

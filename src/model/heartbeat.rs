@@ -16,53 +16,53 @@ use crate::base::time_zone::Zone;
 use crate::base::units::{Host, HostPort, format_duration};
 
 const YEAR: Duration = Duration::from_secs(366 * 86_400);
-pub(crate) const PERIOD: RangeInclusive<Duration> = Duration::from_secs(5)..=YEAR;
-pub(crate) const GRACE: RangeInclusive<Duration> = Duration::from_secs(1)..=YEAR;
+pub const PERIOD: RangeInclusive<Duration> = Duration::from_secs(5)..=YEAR;
+pub const GRACE: RangeInclusive<Duration> = Duration::from_secs(1)..=YEAR;
 const DEFAULT_GRACE_MIN: Duration = Duration::from_secs(10);
 const DEFAULT_CRON_GRACE: Duration = Duration::from_secs(3600);
 
 /// How often the receiving agent records a heartbeat's state, regardless of the heartbeat's period.
 /// Managers therefore get results at the same rate as for a probed target, and need no special case
 /// to distinguish a missed check-in from a disconnected agent.
-pub(crate) const RECORD_INTERVAL: Duration = Duration::from_secs(10);
+pub const RECORD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How long before a cron job's start its check-in counts, in case its host's clock is ahead.
-pub(crate) const EARLY_MAX: Duration = Duration::from_secs(60);
+pub const EARLY_MAX: Duration = Duration::from_secs(60);
 
 /// The path prefix of every heartbeat URL. It is followed by the heartbeat's secret.
-pub(crate) const PATH_PREFIX: &str = "/beat/";
+pub const PATH_PREFIX: &str = "/beat/";
 
 /// The failure text that an agent records for a new heartbeat until its first check-in arrives or
 /// becomes overdue. Managers recognise this state by the text, so it must never change.
-pub(crate) const WAITING: &str = "waiting for the first heartbeat";
+pub const WAITING: &str = "waiting for the first heartbeat";
 
 /// The settings of a heartbeat check: how often the monitored job must check in, and how its
 /// check-ins are recognised.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Heartbeat {
     /// The expected time between two check-ins.
-    pub(crate) period: Duration,
+    pub period: Duration,
     /// How late a check-in may be, or `None` for the default.
-    pub(crate) grace: Option<Duration>,
+    pub grace: Option<Duration>,
     /// The hash of the URL's secret. It is only set in the configuration that a manager sends to an
     /// agent.
-    pub(crate) secret_hash: Option<SecretHash>,
+    pub secret_hash: Option<SecretHash>,
 }
 
 impl Heartbeat {
-    pub(crate) fn new(period: Duration) -> Heartbeat {
+    pub fn new(period: Duration) -> Heartbeat {
         Heartbeat { period, grace: None, secret_hash: None }
     }
 
     /// Returns how late a check-in may be. The default is a tenth of the period in whole seconds,
     /// but at least ten seconds.
-    pub(crate) fn effective_grace(&self) -> Duration {
+    pub fn effective_grace(&self) -> Duration {
         let tenth = Duration::from_secs(self.period.as_secs() / 10);
         self.grace.unwrap_or(tenth.max(DEFAULT_GRACE_MIN))
     }
 
     /// Returns the maximum time between two check-ins, after which the heartbeat counts as missed.
-    pub(crate) fn time_limit(&self) -> Duration {
+    pub fn time_limit(&self) -> Duration {
         self.period + self.effective_grace()
     }
 
@@ -70,7 +70,7 @@ impl Heartbeat {
     ///
     /// Nothing ever connects to it. It is a loopback name because a heartbeat, like a target on the
     /// agent's own host, provides no evidence about the agent's network.
-    pub(crate) fn endpoint() -> HostPort {
+    pub fn endpoint() -> HostPort {
         HostPort { host: Host::Name("heartbeat.localhost".into()), port: 1 }
     }
 }
@@ -78,37 +78,37 @@ impl Heartbeat {
 /// The settings of a heartbeat whose job runs on a cron schedule.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CronHeartbeat {
-    pub(crate) schedule: Cron,
+    pub schedule: Cron,
     /// The time zone of the schedule, or `None` for UTC.
-    pub(crate) zone: Option<Zone>,
+    pub zone: Option<Zone>,
     /// How long after a start the check-in may arrive, or `None` for the default.
-    pub(crate) grace: Option<Duration>,
+    pub grace: Option<Duration>,
     /// See [`Heartbeat::secret_hash`].
-    pub(crate) secret_hash: Option<SecretHash>,
+    pub secret_hash: Option<SecretHash>,
 }
 
 impl CronHeartbeat {
-    pub(crate) fn new(schedule: Cron) -> CronHeartbeat {
+    pub fn new(schedule: Cron) -> CronHeartbeat {
         CronHeartbeat { schedule, ..CronHeartbeat::default() }
     }
 
-    pub(crate) fn effective_grace(&self) -> Duration {
+    pub fn effective_grace(&self) -> Duration {
         self.grace.unwrap_or(DEFAULT_CRON_GRACE)
     }
 
-    pub(crate) fn effective_zone(&self) -> Zone {
+    pub fn effective_zone(&self) -> Zone {
         self.zone.clone().unwrap_or_default()
     }
 
     /// Returns the job's first start that is later than `after`, or `None` if there is none.
-    pub(crate) fn next_start(&self, after: Wall) -> Option<Wall> {
+    pub fn next_start(&self, after: Wall) -> Option<Wall> {
         self.schedule.next_start(after, &self.effective_zone())
     }
 }
 
 /// When a heartbeat's check-ins are due.
 #[derive(Debug, Clone)]
-pub(crate) enum Timing {
+pub enum Timing {
     Period(Heartbeat),
     Cron(Arc<CronHeartbeat>),
 }
@@ -116,20 +116,20 @@ pub(crate) enum Timing {
 /// A check-in with which a job reported the end of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct JobRun {
-    pub(crate) at: Wall,
-    pub(crate) has_failed: bool,
+    pub at: Wall,
+    pub has_failed: bool,
 }
 
 impl JobRun {
     /// Converts the time to the manager's clock, given the time of its record on both clocks.
-    pub(crate) fn on_manager_clock(self, agent_time: Wall, manager_time: Wall) -> JobRun {
+    pub fn on_manager_clock(self, agent_time: Wall, manager_time: Wall) -> JobRun {
         JobRun { at: manager_time.before(agent_time.since(self.at)), ..self }
     }
 }
 
 /// The latest check-in of a heartbeat that a manager has from an agent, on the agent's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct KnownCheckIn {
+pub struct KnownCheckIn {
     pub secret_hash: SecretHash,
     pub at: Wall,
     pub failed: bool,
@@ -173,7 +173,7 @@ impl fmt::Display for Timing {
 }
 
 /// The settings that heartbeats have regardless of their [`Timing`], borrowed for editing.
-pub(crate) struct CheckInSettings<'k> {
+pub struct CheckInSettings<'k> {
     pub grace: &'k mut Option<Duration>,
     pub secret_hash: &'k mut Option<SecretHash>,
 }
@@ -183,12 +183,12 @@ pub(crate) struct CheckInSettings<'k> {
 /// Agents get only this hash, so their files don't reveal the heartbeat's URL, and lookup timing
 /// leaks nothing about the secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct SecretHash([u8; 16]);
+pub struct SecretHash([u8; 16]);
 
 text_fields!(SecretHash);
 
 impl SecretHash {
-    pub(crate) fn of(secret: &str) -> SecretHash {
+    pub fn of(secret: &str) -> SecretHash {
         let hash = sha256(secret.as_bytes());
         SecretHash(std::array::from_fn(|index| hash[index]))
     }
@@ -214,7 +214,7 @@ impl FromStr for SecretHash {
 }
 
 /// Formats 32 bytes of key material as the secret for a heartbeat URL.
-pub(crate) fn format_secret(key: &[u8; 32]) -> String {
+pub fn format_secret(key: &[u8; 32]) -> String {
     hex::encode(&key[..16])
 }
 

@@ -19,7 +19,7 @@ pub struct ExportRule {
     pub comment: Option<String>,
     pub name: Name,
     pub url: UrlTemplate<HttpUrl>,
-    pub(crate) proxy: Option<UrlTemplate<ProxyUrl>>,
+    pub proxy: Option<UrlTemplate<ProxyUrl>>,
     /// The file with the token for the `Authorization: Token` header, as written in the fleet file.
     pub token_file: Option<String>,
     pub targets: Vec<Pattern>,
@@ -32,7 +32,7 @@ pub struct ExportRule {
 impl ExportRule {
     /// Checks that every environment variable in the export's URL and proxy is set and has a valid
     /// value.
-    pub(crate) fn check_environment(&self, environment: Environment<'_>) -> Result<(), String> {
+    pub fn check_environment(&self, environment: Environment<'_>) -> Result<(), String> {
         self.url.resolve(environment)?;
         if let Some(proxy) = &self.proxy {
             proxy.resolve(environment)?;

@@ -4,16 +4,16 @@
 use std::net::IpAddr;
 
 use super::stats::Ratio;
-pub(crate) use super::symptom::LossPlace;
+pub use super::symptom::LossPlace;
 use super::symptom::{BySymptom, PER_MILLION, SymptomRecord, SymptomSettings};
 use super::{Name, Wall};
 use crate::base::json::object_fields;
 use crate::base::units::{Cidr, Family};
 
 /// The greatest TTL that a trace tries.
-pub(crate) const HOPS_MAX: u64 = 30;
+pub const HOPS_MAX: u64 = 30;
 /// Maximum number of LANs that an agent records.
-pub(crate) const LANS_MAX: usize = 128;
+pub const LANS_MAX: usize = 128;
 const PER_MILLE: u64 = 1000;
 /// Maximum round-trip time in microseconds, which is more than the longest timeout.
 const US_MAX: u64 = 1 << 40;
@@ -43,8 +43,8 @@ pub struct LineSettings {
     pub public: Option<IpAddr>,
     /// Whether the manager settles a [doubt](super::Doubt). For one that doesn't, the agent has to
     /// decide alone.
-    pub(crate) settles_doubts: bool,
-    pub(crate) symptoms: SymptomSettings,
+    pub settles_doubts: bool,
+    pub symptoms: SymptomSettings,
 }
 
 object_fields!(LineSettings: threshold or LossThreshold::default(), public, settles_doubts or false,
@@ -67,7 +67,7 @@ object_fields!(LineLatency: min_us <= US_MAX, p25_us <= US_MAX, p50_us <= US_MAX
 
 /// The quality of the path to the site's router during one period.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct GatewayQuality {
+pub struct GatewayQuality {
     pub p50_us: u64,
     pub lost_per_million: u64,
 }
@@ -98,27 +98,27 @@ pub struct LineQuality {
     /// the time before the loss began or after it ended.
     pub degraded_per_mille: Option<u64>,
     /// Where the packets are lost, while the line is degraded.
-    pub(crate) place: LossPlace,
+    pub place: LossPlace,
     /// Whether the loss has stopped, although the line is still degraded.
-    pub(crate) recovering: bool,
+    pub recovering: bool,
     /// Whether the figures are those of the path to a manager at a private address, which need not
     /// cross the line.
-    pub(crate) private: bool,
+    pub private: bool,
     /// The longest round-trip time in microseconds, if the line itself was so slow that a handshake
     /// could be taken for a retransmission.
-    pub(crate) slow_us: Option<u64>,
+    pub slow_us: Option<u64>,
 
     // Keepalives leave out the remaining fields, apart from `unanswered_ms`.
     /// The other symptoms at the end of the period. Managers before 0.7 would take them for loss if they
     /// set `degraded`.
-    pub(crate) symptoms: BySymptom<SymptomRecord>,
-    pub(crate) gateway: Option<GatewayQuality>,
+    pub symptoms: BySymptom<SymptomRecord>,
+    pub gateway: Option<GatewayQuality>,
     /// The latency that the agent has learned to expect.
-    pub(crate) usual_us: Option<u64>,
+    pub usual_us: Option<u64>,
     /// The median time of the name lookups.
-    pub(crate) lookup_us: Option<u64>,
+    pub lookup_us: Option<u64>,
     /// For how long before the end of the period no far end had responded. A response ends the period.
-    pub(crate) unanswered_ms: Option<u64>,
+    pub unanswered_ms: Option<u64>,
 }
 
 object_fields!(LineQuality: ms <= COUNT_MAX, sent <= COUNT_MAX, lost <= COUNT_MAX or 0,
@@ -143,7 +143,7 @@ object_fields!(LineAddresses: provider, public, lan);
 impl LineAddresses {
     /// Returns whether a site with these addresses is on its backup line, or `None` if none of them is
     /// in an IP family that `main_line` lists.
-    pub(crate) fn is_backup(&self, main_line: &[Cidr]) -> Option<bool> {
+    pub fn is_backup(&self, main_line: &[Cidr]) -> Option<bool> {
         let mut known: Vec<IpAddr> = self.provider.into_iter().chain(self.public).collect();
         known.retain(|ip| main_line.iter().any(|net| net.is_ipv6() == ip.to_canonical().is_ipv6()));
         if known.is_empty() {
@@ -155,7 +155,7 @@ impl LineAddresses {
 
 /// Where a host is in its site's network. The default means that nothing is known.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct HostPosition {
+pub struct HostPosition {
     /// The attached networks that the host reaches without the line. They include the bridges of its
     /// containers, but no VPN, and not the network on a router's uplink.
     pub lans: Vec<Cidr>,
@@ -209,13 +209,13 @@ pub struct LineStatus {
     /// Whether the host's `ping` is missing or doesn't report routers.
     pub cannot_trace: bool,
     /// See [`LineSettings::settles_doubts`]. Agents before 0.5 don't report it.
-    pub(crate) settles_doubts: Option<bool>,
+    pub settles_doubts: Option<bool>,
     /// The IP family that has failed while the other works, even if no target fails because of it.
-    pub(crate) dead_family: Option<Family>,
+    pub dead_family: Option<Family>,
     /// See [`LineSettings::symptoms`]. Agents before 0.7 don't report it.
-    pub(crate) symptoms: Option<SymptomSettings>,
+    pub symptoms: Option<SymptomSettings>,
     /// Whether an unrelated name got no answer either, when the lookup of a target last got none.
-    pub(crate) resolves_nothing: bool,
+    pub resolves_nothing: bool,
 }
 
 object_fields!(LineStatus: quality, addresses or LineAddresses::default(),
@@ -224,7 +224,7 @@ object_fields!(LineStatus: quality, addresses or LineAddresses::default(),
 
 impl LineStatus {
     /// Returns whether the agent uses `settings`, apart from those that it is too old to know.
-    pub(crate) fn has_applied(&self, settings: LineSettings) -> bool {
+    pub fn has_applied(&self, settings: LineSettings) -> bool {
         self.threshold == settings.threshold
             && self.addresses.public == settings.public
             && self.settles_doubts.is_none_or(|applied| applied == settings.settles_doubts)

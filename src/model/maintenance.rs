@@ -4,8 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use crate::base::json::text_fields;
-use crate::base::json::{Field, Value};
+use crate::base::json::{Field, Value, text_fields};
 use crate::base::text::display_as;
 use crate::model::{NAME_LEN_MAX, Name, Wall};
 
@@ -23,7 +22,7 @@ const MONDAY_MS: u64 = 4 * DAY_MS;
 /// The prefix that makes a pattern match group names.
 pub const GROUP: &str = "group:";
 /// The prefix with which some commands take an agent instead of a pattern.
-pub(crate) const AGENT: &str = "agent:";
+pub const AGENT: &str = "agent:";
 
 /// A glob pattern for target names, in which `*` matches zero or more characters. With the prefix
 /// `group:`, it matches group names instead.
@@ -36,22 +35,22 @@ impl Pattern {
     }
 
     /// Returns the pattern that matches only the target `name`.
-    pub(crate) fn of_target(name: &Name) -> Pattern {
+    pub fn of_target(name: &Name) -> Pattern {
         Pattern(name.as_str().into())
     }
 
     /// Returns the pattern that matches only the group `name`.
-    pub(crate) fn of_group(name: &Name) -> Pattern {
+    pub fn of_group(name: &Name) -> Pattern {
         Pattern(format!("{GROUP}{name}").into())
     }
 
     /// Returns the pattern that stands for the site of `agent` in a silence. It matches no target.
-    pub(crate) fn of_site(agent: &str) -> Pattern {
+    pub fn of_site(agent: &str) -> Pattern {
         Pattern(format!("{AGENT}{agent}").into())
     }
 
     /// The inverse of [`Pattern::of_site`].
-    pub(crate) fn site(&self) -> Option<Name> {
+    pub fn site(&self) -> Option<Name> {
         self.0.strip_prefix(AGENT)?.parse().ok()
     }
 
@@ -120,7 +119,7 @@ pub fn any_matches(patterns: &[Pattern], (target, group): TargetAndGroup<'_>) ->
 }
 
 /// Returns whether any pattern matches `group` as a whole.
-pub(crate) fn selects_group(patterns: &[Pattern], group: &Name) -> bool {
+pub fn selects_group(patterns: &[Pattern], group: &Name) -> bool {
     patterns.iter().any(|pattern| pattern.matches_group(group))
 }
 
@@ -171,20 +170,20 @@ impl Span {
     pub const ALL: Span = Span { from: Wall(0), until: Wall::ONGOING };
 
     /// Returns whether the span has no end, which either [`Wall::LAST`] or [`Wall::ONGOING`] may stand for.
-    pub(crate) fn is_ongoing(self) -> bool {
+    pub fn is_ongoing(self) -> bool {
         self.until >= Wall::LAST
     }
 
     /// Returns the shortest span that contains both.
-    pub(crate) fn hull(self, other: Span) -> Span {
+    pub fn hull(self, other: Span) -> Span {
         Span { from: self.from.min(other.from), until: self.until.max(other.until) }
     }
 
-    pub(crate) fn length(self) -> Duration {
+    pub fn length(self) -> Duration {
         self.until.since(self.from)
     }
 
-    pub(crate) fn middle(self) -> Wall {
+    pub fn middle(self) -> Wall {
         Wall(self.until.0 - self.until.0.saturating_sub(self.from.0) / 2)
     }
 
@@ -226,13 +225,13 @@ impl Weekly {
     }
 
     /// Formats the times of day, as in `02:00-04:00`.
-    pub(crate) fn times(&self) -> String {
+    pub fn times(&self) -> String {
         let time = |minutes: u16| format!("{:02}:{:02}", minutes / 60, minutes % 60);
         format!("{}-{}", time(self.from), time(self.to))
     }
 
     /// Like [`str::parse`], but also accepts a range that is probably a mistake.
-    pub(crate) fn parse(text: &str) -> Option<Weekly> {
+    pub fn parse(text: &str) -> Option<Weekly> {
         let (days, times) = text.split_once(' ')?;
         let (from, to) = times.split_once('-')?;
         let from = parse_minutes(from).filter(|minutes| *minutes < 24 * 60)?;

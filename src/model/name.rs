@@ -142,18 +142,9 @@ impl Hash for InternedName {
 const NAMES_SEEN_MAX: usize = 1_000;
 
 impl NameInterner {
-    /// Parses `text` as a name, reusing the interned copy if there is one.
-    ///
-    /// # Errors
-    ///
-    /// Fails if `text` is not a valid [`Name`].
-    pub fn name(&mut self, text: &str) -> Result<Name, String> {
-        self.intern(text.as_bytes())
-    }
-
     /// Like [`NameInterner::name`], but takes bytes. UTF-8 validation is skipped if the name is
     /// already interned.
-    pub(crate) fn intern(&mut self, text: &[u8]) -> Result<Name, String> {
+    pub fn intern(&mut self, text: &[u8]) -> Result<Name, String> {
         if let Some(InternedName(known)) = self.0.get(text) {
             return Ok(known.clone());
         }
@@ -191,10 +182,10 @@ mod tests {
         let mut seen = NameInterner::default();
         for n in 0..2 * NAMES_SEEN_MAX {
             let text = format!("made-up-{n}");
-            assert_eq!(seen.name(&text).unwrap().as_str(), text);
+            assert_eq!(seen.intern(text.as_bytes()).unwrap().as_str(), text);
         }
         assert_eq!(seen.0.len(), NAMES_SEEN_MAX);
-        let first = seen.name("made-up-7").unwrap();
-        assert!(Arc::ptr_eq(&first.0, &seen.name("made-up-7").unwrap().0));
+        let first = seen.intern(b"made-up-7").unwrap();
+        assert!(Arc::ptr_eq(&first.0, &seen.intern(b"made-up-7").unwrap().0));
     }
 }

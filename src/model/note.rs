@@ -8,7 +8,7 @@ const OWN_ADDRESS: &str = "reached at the agent's own address";
 const SEPARATOR: &str = "; ";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Note<'t> {
+pub struct Note<'t> {
     /// Whether the probes never leave the agent's host.
     pub is_own_address: bool,
     /// What to show to people, such as a redirect that was not followed. It may be empty.

@@ -13,7 +13,7 @@ use crate::base::keyword::words;
 use crate::base::units::Family;
 
 /// The greatest number of networks that a [`Doubt`] counts. Each increase causes a record.
-pub(crate) const DOUBT_NETWORKS_MAX: usize = 8;
+pub const DOUBT_NETWORKS_MAX: usize = 8;
 
 words! {
     /// The evidence from which an agent concluded that its LAN or its internet connection is down.
@@ -55,7 +55,7 @@ words! {
 
 /// The state of the site's router, and when that began by the agent's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Router<Time = Wall> {
+pub struct Router<Time = Wall> {
     pub state: RouterState,
     pub since: Time,
 }
@@ -65,7 +65,7 @@ object_fields!(Router: state, since);
 /// A failure of all far ends that the agent can't attribute by itself, or that affects only one IP
 /// family. The failed probes are stored as they are, and the manager decides whether they count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Doubt<Time = Wall> {
+pub struct Doubt<Time = Wall> {
     /// When the first far end stopped, by the agent's clock.
     pub since: Time,
     /// The family that has failed while the other works, or `Any` for the whole line.
@@ -91,7 +91,7 @@ impl<Time> Doubt<Time> {
 }
 
 /// Returns the /16 network of an IPv4 address, or the /32 network of an IPv6 address.
-pub(crate) fn network_of(ip: IpAddr) -> IpAddr {
+pub fn network_of(ip: IpAddr) -> IpAddr {
     match ip {
         IpAddr::V4(v4) => IpAddr::V4((u32::from(v4) >> 16 << 16).into()),
         IpAddr::V6(v6) => IpAddr::V6((u128::from(v6) >> 96 << 96).into()),
@@ -110,13 +110,13 @@ pub struct PathState {
     /// Whether this record retracts the agent's earlier guess that its internet connection was
     /// down. The agent retracts a guess when a manager has evidence that the connection works.
     pub overruled: bool,
-    pub(crate) doubt: Option<Doubt>,
+    pub doubt: Option<Doubt>,
     /// The state of the router, during any fault or doubt. Agents up to 0.5 don't report it.
-    pub(crate) router: Option<Router>,
+    pub router: Option<Router>,
     /// Since when no name server has responded. Only records have this.
-    pub(crate) unresolved: Option<Wall>,
+    pub unresolved: Option<Wall>,
     /// Whether the fault or doubt of the line began with the loss of this host's route to its router.
-    pub(crate) unrouted: bool,
+    pub unrouted: bool,
 }
 
 object_fields!(PathState: lan, line, guessing or false, overruled or false, doubt, router,

@@ -38,14 +38,14 @@ pub struct Rules {
     pub up_after: u32,
     pub down_when: DownWhen,
     /// Whether `down_when` was set, rather than left at its default.
-    pub(crate) has_explicit_quorum: bool,
+    pub has_explicit_quorum: bool,
     /// How many days before a certificate expires to raise a warning; 0 disables the warning.
     /// `None` means [`CERT_DAYS_DEFAULT`], or fewer days for a short-lived certificate.
     pub cert_days: Option<u32>,
     pub interval: Duration,
     /// Whether the target's failures are excused while the agent's line is down. If `None`, that
     /// depends on its address.
-    pub(crate) needs_line: Option<bool>,
+    pub needs_line: Option<bool>,
 }
 
 impl Default for Rules {

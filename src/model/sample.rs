@@ -25,12 +25,12 @@ words! {
 
 impl FailureKind {
     /// Returns whether the failure is on the agent's side, in which case the target may be healthy.
-    pub fn is_agent_side(self) -> bool {
+    pub(crate) fn is_agent_side(self) -> bool {
         matches!(self, FailureKind::Local | FailureKind::Unsupported)
     }
 
     /// Returns whether the remote host responded, although not in the expected way.
-    pub fn is_response(self) -> bool {
+    pub(crate) fn is_response(self) -> bool {
         use FailureKind::{Closed, Mismatch, Refused, Reset, Unsupported};
         matches!(self, Refused | Reset | Mismatch | Closed | Unsupported)
     }
@@ -48,7 +48,7 @@ pub struct Failure {
 /// Records and the link have no field for this, so the start of these messages is part of their
 /// format, and must never change. Nothing else branches on the message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum FailureDetail {
+pub enum FailureDetail {
     /// The agent blames its own network.
     NoNetwork,
     /// The agent could not look up the host name.
@@ -124,7 +124,7 @@ pub struct Phases {
 }
 
 /// TCP's initial retransmission timeout, in microseconds (RFC 6298).
-pub(crate) const INITIAL_RTO_US: u64 = 1_000_000;
+pub const INITIAL_RTO_US: u64 = 1_000_000;
 
 /// What a probe measured about the path to its target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -142,7 +142,7 @@ impl Measurement {
     ///
     /// A handshake that takes a second or more has probably retransmitted its SYN, because that is
     /// the initial retransmission timeout (RFC 6298).
-    pub(crate) fn retransmissions(self) -> u32 {
+    pub fn retransmissions(self) -> u32 {
         match self {
             Measurement::Connected(us) => u32::from(us >= INITIAL_RTO_US),
             Measurement::Answered(lost) => lost,
@@ -197,7 +197,7 @@ impl Sample {
     }
 
     /// Returns whether the probe failed on the agent's side, leaving the target's state unknown.
-    pub fn is_unknown(&self) -> bool {
+    pub(crate) fn is_unknown(&self) -> bool {
         self.failure.as_ref().is_some_and(|failure| failure.why.is_agent_side())
     }
 
@@ -212,27 +212,27 @@ impl Sample {
     /// This is inferred from the probe having failed on the agent's side without a completed
     /// lookup. The return value is therefore meaningless for a target that is given as an IP
     /// address, which needs no lookup.
-    pub fn is_unresolved(&self) -> bool {
+    pub(crate) fn is_unresolved(&self) -> bool {
         let is_local =
             self.failure.as_ref().is_some_and(|failure| failure.why == FailureKind::Local);
         is_local && self.phases.dns.is_none()
     }
 
     /// Returns whether the remote host responded at all, even if only to refuse the connection.
-    pub fn has_response(&self) -> bool {
+    pub(crate) fn has_response(&self) -> bool {
         self.has_connected()
             || self.failure.as_ref().is_none_or(|failure| failure.why.is_response())
     }
 
     /// Returns whether the probe tried to connect and got no response, not even a refusal.
-    pub fn is_unresponsive(&self) -> bool {
+    pub(crate) fn is_unresponsive(&self) -> bool {
         let why = self.failure.as_ref().map(|failure| failure.why);
         let is_silent = matches!(why, Some(FailureKind::Timeout | FailureKind::Unreachable));
         is_silent && !self.has_connected() && self.tries > 0
     }
 
     /// Returns whether the SYN was probably retransmitted, which indicates packet loss.
-    pub fn is_syn_retransmitted(&self) -> bool {
+    pub(crate) fn is_syn_retransmitted(&self) -> bool {
         self.has_connected() && self.retransmissions() > 0
     }
 

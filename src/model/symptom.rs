@@ -12,18 +12,18 @@ use crate::base::keyword::words;
 use crate::base::units::format_latency;
 
 /// The unit of a share of lost packets.
-pub(crate) const PER_MILLION: u64 = 1_000_000;
+pub const PER_MILLION: u64 = 1_000_000;
 /// The greatest number in a record, which leaves room for arithmetic.
 const NUMBER_MAX: u64 = 1 << 40;
 
 /// Returns the latency above which a line with this usual one is slow: twice as much, and 100 ms more.
-pub(crate) fn slow_above_us(usual_us: u64) -> u64 {
+pub fn slow_above_us(usual_us: u64) -> u64 {
     usual_us + usual_us.max(100_000)
 }
 
 words! {
     /// The way in which a line is degraded.
-    pub(crate) enum Symptom {
+    pub enum Symptom {
         Loss = "loss",
         /// Gaps of a few seconds, in which nothing gets through in time.
         DropOuts = "drop_outs",
@@ -83,7 +83,7 @@ words! {
 
 impl LossPlace {
     /// Names this part of a site's path without an article, as in `LAN of branch`.
-    pub(crate) fn describe(self, site: &str) -> String {
+    pub fn describe(self, site: &str) -> String {
         match self {
             LossPlace::Line => format!("line of {site}"),
             LossPlace::Lan => format!("LAN of {site}"),
@@ -92,7 +92,7 @@ impl LossPlace {
     }
 
     /// Returns a few words that say that this part is degraded.
-    pub(crate) fn label(self) -> &'static str {
+    pub fn label(self) -> &'static str {
         match self {
             LossPlace::Line => "internet poor",
             LossPlace::Lan => "LAN poor",
@@ -103,7 +103,7 @@ impl LossPlace {
 
 words! {
     /// How a symptom is announced.
-    pub(crate) enum Grade {
+    pub enum Grade {
         /// The loss has reached `line_loss`, or the latency `line_latency`. Each period is announced.
         Severe = "severe",
         /// One of the default rules has found it. Its messages are damped, and page nobody.
@@ -113,7 +113,7 @@ words! {
 
 /// What is wrong with a degraded line, and where.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct LineCondition {
+pub struct LineCondition {
     pub symptom: Symptom,
     pub place: LossPlace,
     /// Whether the provider's first router is known not to share the symptom.
@@ -155,7 +155,7 @@ impl LineCondition {
 
 /// How strong a symptom is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Extent {
+pub enum Extent {
     Loss(Ratio),
     DropOuts(u64),
     Latency { us: u64 },
@@ -199,7 +199,7 @@ impl Extent {
 
 /// An ongoing symptom in an agent's record. Its times count back from that of the record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct SymptomRecord {
+pub struct SymptomRecord {
     pub condition: LineCondition,
     pub began_ms_ago: u64,
     pub seen_ms_ago: u64,
@@ -213,7 +213,7 @@ object_fields!(SymptomRecord: condition as inline, began_ms_ago <= NUMBER_MAX,
 /// Which symptoms an agent looks for, apart from loss that reaches its threshold. By default it looks
 /// for none, as a manager before 0.7 expects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct SymptomSettings {
+pub struct SymptomSettings {
     /// Whether the default rules apply wherever no limit replaces them.
     pub has_defaults: bool,
     /// Whether `line_loss` is set.
@@ -241,7 +241,7 @@ impl SymptomSettings {
 
 /// At most one value for each symptom. In JSON it is an object, whose unknown keys are ignored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct BySymptom<T>([Option<T>; Symptom::ALL.len()]);
+pub struct BySymptom<T>([Option<T>; Symptom::ALL.len()]);
 
 impl<T> BySymptom<T> {
     pub fn values(&self) -> impl Iterator<Item = &T> {

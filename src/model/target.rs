@@ -18,7 +18,7 @@ pub struct Target {
     /// the kind of check.
     pub address: HostPort,
     /// The probe settings, shared among targets with equal settings to save memory.
-    pub terms: Arc<ProbeSettings>,
+    pub settings: Arc<ProbeSettings>,
 }
 
 /// Settings that control how often and how a target is probed.
@@ -38,7 +38,7 @@ pub struct ProbeSettings {
 }
 
 /// How soon the agent notices and confirms a recovery, unless the user has chosen a longer time.
-pub(crate) const RECOVERY_INTERVAL: Duration = Duration::from_secs(30);
+pub const RECOVERY_INTERVAL: Duration = Duration::from_secs(30);
 
 impl ProbeSettings {
     /// Returns the longest time between the probes that look for a recovery or confirm one.
@@ -63,7 +63,7 @@ impl Deref for Target {
     type Target = ProbeSettings;
 
     fn deref(&self) -> &ProbeSettings {
-        &self.terms
+        &self.settings
     }
 }
 
@@ -77,19 +77,19 @@ const INTERNED_SETTINGS_MAX: usize = 16;
 impl SettingsInterner {
     /// Replaces the target's settings with an equal interned copy, or interns them if they are new.
     pub fn intern(&mut self, target: &mut Target) {
-        match self.0.iter().find(|seen| **seen == target.terms) {
-            Some(seen) => target.terms = Arc::clone(seen),
+        match self.0.iter().find(|seen| **seen == target.settings) {
+            Some(seen) => target.settings = Arc::clone(seen),
             None => {
                 self.0.truncate(INTERNED_SETTINGS_MAX - 1);
-                self.0.push_front(Arc::clone(&target.terms));
+                self.0.push_front(Arc::clone(&target.settings));
             }
         }
     }
 }
 
 impl Target {
-    pub fn new(name: Name, address: HostPort, terms: ProbeSettings) -> Target {
-        Target { name, address, terms: Arc::new(terms) }
+    pub fn new(name: Name, address: HostPort, settings: ProbeSettings) -> Target {
+        Target { name, address, settings: Arc::new(settings) }
     }
 
     /// Returns the address as users write it, such as `ping://printer`.

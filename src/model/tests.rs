@@ -6,14 +6,14 @@ use super::*;
 
 impl ProbeSettings {
     /// Returns settings for a plain TCP probe that expects an open port.
-    pub fn every(interval: Duration, timeout: Duration) -> ProbeSettings {
+    pub(crate) fn every(interval: Duration, timeout: Duration) -> ProbeSettings {
         ProbeSettings { interval, timeout, ..ProbeSettings::default() }
     }
 }
 
 impl std::ops::DerefMut for Target {
     fn deref_mut(&mut self) -> &mut ProbeSettings {
-        Arc::make_mut(&mut self.terms)
+        Arc::make_mut(&mut self.settings)
     }
 }
 

@@ -16,36 +16,36 @@ use crate::base::units::format_spaced_length;
 const LOCATIONS_LISTED_MAX: usize = 2;
 
 /// The state of anything that has no results.
-pub(crate) const NOT_MEASURED: &str = "not measured";
+pub const NOT_MEASURED: &str = "not measured";
 /// The state of a site whose agent is not connected.
-pub(crate) const NO_CONTACT: &str = "no contact";
-pub(crate) const INTERNET_DOWN: &str = "internet down";
-pub(crate) const LAN_DOWN: &str = "LAN down";
+pub const NO_CONTACT: &str = "no contact";
+pub const INTERNET_DOWN: &str = "internet down";
+pub const LAN_DOWN: &str = "LAN down";
 /// Stands for either of the two where the evidence doesn't say which.
-pub(crate) const INTERNET_OR_LAN_DOWN: &str = "internet or LAN down";
+pub const INTERNET_OR_LAN_DOWN: &str = "internet or LAN down";
 /// The cause of an outage in which the agent's host was off.
-pub(crate) const POWER_CUT_OR_REBOOT: &str = "power cut or reboot";
-pub(crate) const POOR: &str = "poor";
+pub const POWER_CUT_OR_REBOOT: &str = "power cut or reboot";
+pub const POOR: &str = "poor";
 /// What good news about a site adds while other trouble lasts.
-pub(crate) const STILL_POOR: &str = "still poor";
-pub(crate) const STILL_UNSTABLE: &str = "still unstable";
-pub(crate) const NAMES_RESOLVE_AGAIN: &str = "name resolution works again";
-pub(crate) const SILENCED: &str = "silenced";
+pub const STILL_POOR: &str = "still poor";
+pub const STILL_UNSTABLE: &str = "still unstable";
+pub const NAMES_RESOLVE_AGAIN: &str = "name resolution works again";
+pub const SILENCED: &str = "silenced";
 /// Describes the targets that are silenced, off, paused or in maintenance.
-pub(crate) const WITHOUT_ALERTS: &str = "without alerts";
+pub const WITHOUT_ALERTS: &str = "without alerts";
 /// The heading of the targets that are neither in a group nor devices of a site.
-pub(crate) const OTHER_TARGETS: &str = "Other targets";
+pub const OTHER_TARGETS: &str = "Other targets";
 /// What people read for the site of the built-in agent, unless its group names it.
-pub(crate) const MANAGERS_SITE: &str = "the manager's site";
+pub const MANAGERS_SITE: &str = "the manager's site";
 
 /// Returns a site's title for the start of a sentence or a label. A name keeps its case.
-pub(crate) fn leading_site(title: &str) -> &str {
+pub fn leading_site(title: &str) -> &str {
     if title == MANAGERS_SITE { "The manager's site" } else { title }
 }
 
 words! {
     /// A target's state as people are told it, with the words for tables in the terminal.
-    pub(crate) enum Status {
+    pub enum Status {
         Down = "down",
         /// The latest check has failed, but too few have to give the target a state.
         Failing = "failing",
@@ -83,7 +83,7 @@ impl Status {
 
 /// How much a target's state matters to the user, from most to least.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Concern {
+pub enum Concern {
     Problem,
     /// A problem about which no alert is sent.
     QuietProblem,
@@ -92,14 +92,14 @@ pub(crate) enum Concern {
 }
 
 /// Returns what follows the subject in a sentence about `count` targets, such as `are down`.
-pub(crate) fn predicate(complement: &str, count: usize) -> String {
+pub fn predicate(complement: &str, count: usize) -> String {
     let verb = if count == 1 { "is" } else { "are" };
     format!("{verb} {complement}")
 }
 
 /// Formats the length of an outage by the clock. That consists of its downtime, and any time in which a
 /// dependency was down too.
-pub(crate) fn describe_outage_length(down_ms: u64, unreachable_ms: u64) -> String {
+pub fn describe_outage_length(down_ms: u64, unreachable_ms: u64) -> String {
     let whole = format_spaced_length(down_ms + unreachable_ms);
     if unreachable_ms == 0 {
         return whole;
@@ -109,7 +109,7 @@ pub(crate) fn describe_outage_length(down_ms: u64, unreachable_ms: u64) -> Strin
 
 /// Why a check failed. It holds no text from a server, so its words are safe for any audience.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Reason {
+pub enum Reason {
     Refused,
     NoResponse,
     NoRoute,
@@ -208,7 +208,7 @@ impl Reason {
 
 /// What the states of a target at its locations say about where its problem lies.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Diagnosis<'a> {
+pub enum Diagnosis<'a> {
     /// The target depends on these, which are down.
     DependencyDown(Vec<&'a str>),
     /// The target depends on these, of which one has only just failed or recovered.
@@ -307,7 +307,7 @@ impl Closure {
 
 words! {
     /// The part of a site that failed in an outage, if that is known.
-    pub(crate) enum FailedPart {
+    pub enum FailedPart {
         Host = "host",
         Agent = "agent",
         Lan = "lan",
@@ -318,7 +318,7 @@ words! {
 
 /// What is wrong with a site, ordered from worst to least.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum SiteProblem {
+pub enum SiteProblem {
     /// The agent is disconnected.
     NoContact,
     LanDown,
@@ -375,7 +375,7 @@ impl SiteProblem {
 }
 
 /// Says in which `state` a part of a site's network is, as in `internet at Home is down`.
-pub(crate) fn describe_part(part: LossPlace, site: Option<&str>, state: &str) -> String {
+pub fn describe_part(part: LossPlace, site: Option<&str>, state: &str) -> String {
     let at = site.map(|site| format!(" at {site}")).unwrap_or_default();
     match part {
         LossPlace::Line => format!("internet{at} is {state}"),
@@ -388,7 +388,7 @@ pub(crate) fn describe_part(part: LossPlace, site: Option<&str>, state: &str) ->
 
 words! {
     /// The result of one run of a heartbeat's job.
-    pub(crate) enum RunResult {
+    pub enum RunResult {
         Succeeded = "succeeded",
         Failed = "failed",
         /// The job did not check in on time.
@@ -405,7 +405,7 @@ impl RunResult {
 /// Fails if `text`, which is meant for people, has a word that another has replaced.
 #[cfg(test)]
 #[track_caller]
-pub(crate) fn assert_plain(text: &str) {
+pub fn assert_plain(text: &str) {
     if let Some(word) = tests::find_retired(text) {
         panic!("\"{word}\" is a retired word:\n{text}");
     }

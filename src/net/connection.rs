@@ -16,9 +16,8 @@ use crate::net::dial::failure_kind_of;
 use crate::net::graceful_close::GracefulClose;
 use crate::net::stream::TimedStream;
 use crate::net::tls::{self, Chain, Client, Offer, TlsSession};
-use crate::sys::clock;
-use crate::sys::files;
 use crate::sys::threads::lock;
+use crate::sys::{clock, files};
 
 /// Maximum number of bytes returned by one read without TLS.
 const READ_BYTES: usize = 4096;
@@ -32,11 +31,11 @@ pub struct Connection {
     /// The server's certificate in DER; empty if it has sent none.
     pub certificate: Vec<u8>,
     /// The set of cipher suites to offer in the TLS handshake.
-    pub(crate) offer: Offer,
+    pub offer: Offer,
     /// Whether the TLS handshake names HTTP/1.1 as the protocol that follows.
-    pub(crate) offers_http: bool,
+    pub offers_http: bool,
     /// Whether the server rejected the cipher suites that we offered in the TLS handshake.
-    pub(crate) is_offer_refused: bool,
+    pub is_offer_refused: bool,
     tls: Option<Box<TlsSession>>,
 }
 
@@ -157,7 +156,7 @@ fn seed() -> io::Result<[u8; 32]> {
 /// support. The step still passes in that case if `is_last` marks it as the script's last step, and
 /// the server sent a certificate that satisfies `rule`. The `trusted` rule is an exception: it
 /// always requires a complete handshake.
-pub(crate) fn evaluate_tls(
+pub fn evaluate_tls(
     details: Option<&Tls>,
     handshake: io::Result<()>,
     rule: CertRule,
@@ -188,7 +187,7 @@ pub(crate) fn evaluate_tls(
 
 /// Like [`evaluate_tls`], for the delivery of an alert or an export. If the issuer is unknown, the
 /// error names any environment variable that hides the system's CAs.
-pub(crate) fn evaluate_delivery_tls(
+pub fn evaluate_delivery_tls(
     details: Option<&Tls>,
     handshake: io::Result<()>,
     rule: CertRule,

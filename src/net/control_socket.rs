@@ -67,7 +67,7 @@ pub const SLOW_CONTROL_REQUEST: FileOperation =
 
 /// Returns whether the program that is running in `dir` has this one's version, and has not been
 /// replaced on disk since it started.
-pub(crate) fn runs_current_program(dir: &Path) -> bool {
+pub fn runs_current_program(dir: &Path) -> bool {
     let response = CONTROL_REQUEST.run(dir, VERSION_REQUEST.as_bytes());
     response.is_ok_and(|version| version.as_deref() == Some(VERSION.as_bytes()))
 }

@@ -27,7 +27,7 @@ const CONNECTION_CLOSE: &[u8] = b"\nConnection: close\r\n";
 /// lines that the server sends first.
 const SSH_VERSION_LINE: &[u8] = b"\nSSH-";
 /// PostgreSQL's AuthenticationOk message.
-pub(crate) const POSTGRES_AUTHENTICATED: &[u8] = b"R\0\0\0\x08\0\0\0\0";
+pub const POSTGRES_AUTHENTICATED: &[u8] = b"R\0\0\0\x08\0\0\0\0";
 const POSTGRES_TERMINATE: &[u8] = b"X\0\0\0\x04";
 
 /// The caller's next action in closing a connection gracefully.

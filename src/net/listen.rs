@@ -41,7 +41,7 @@ pub fn is_local_address(ip: IpAddr) -> bool {
 
 /// Returns whether packets to `ip` stay on this host. Unlike [`is_local_address`], this also holds on a
 /// load balancer that may bind to any address.
-pub(crate) fn is_routed_to_self(ip: IpAddr) -> bool {
+pub fn is_routed_to_self(ip: IpAddr) -> bool {
     let any = if ip.is_ipv4() { IpAddr::from([0_u8; 4]) } else { IpAddr::from([0_u8; 16]) };
     // Unless any address can be bound, that test is enough, and it also finds secondary addresses.
     let unassigned = IpAddr::from([192, 0, 2, 255]);
@@ -80,7 +80,7 @@ pub(super) fn source_address(any: IpAddr, remote: IpAddr) -> io::Result<IpAddr> 
 }
 
 /// Returns this host's source addresses on its default routes for IPv4 and IPv6, where it has one.
-pub(crate) fn own_addresses() -> Vec<IpAddr> {
+pub fn own_addresses() -> Vec<IpAddr> {
     #[cfg(test)]
     if crate::sys::clock::simulated::is_on() {
         return vec![[192, 168, 77, 5].into()];
@@ -90,7 +90,7 @@ pub(crate) fn own_addresses() -> Vec<IpAddr> {
 }
 
 /// Like [`advertised_address`], but the host of a container may also be known by a name.
-pub(crate) fn advertised_host(bound: SocketAddr) -> HostPort {
+pub fn advertised_host(bound: SocketAddr) -> HostPort {
     let host = container::host().filter(|_| bound.ip().is_unspecified());
     let host = host.unwrap_or_else(|| Host::Ip(advertised_address(bound).ip()));
     HostPort { host, port: bound.port() }
@@ -98,7 +98,7 @@ pub(crate) fn advertised_host(bound: SocketAddr) -> HostPort {
 
 /// Returns the address at which other hosts can probably reach a listener. A wildcard is replaced
 /// with the address of this host or of the container's, or with loopback if there is no route.
-pub(crate) fn advertised_address(bound: SocketAddr) -> SocketAddr {
+pub fn advertised_address(bound: SocketAddr) -> SocketAddr {
     if !bound.ip().is_unspecified() {
         return bound;
     }

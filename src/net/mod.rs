@@ -1,21 +1,21 @@
 //! Networking: name resolution, connecting and listening with deadlines and connection limits, and
 //! the protocols on top (TLS, HTTP, DNS and the delivery of alerts).
 
-pub mod backoff;
+pub(crate) mod backoff;
 pub(crate) mod connection;
-pub mod connection_limiter;
-pub mod connection_slots;
-pub mod control_socket;
-pub mod delivery;
-pub mod dial;
+pub(crate) mod connection_limiter;
+pub(crate) mod connection_slots;
+pub(crate) mod control_socket;
+pub(crate) mod delivery;
+pub(crate) mod dial;
 pub(crate) mod dns;
-pub mod graceful_close;
-pub mod http;
-pub mod listen;
+pub(crate) mod graceful_close;
+pub(crate) mod http;
+pub(crate) mod listen;
 pub(crate) mod ping;
 pub(crate) mod position;
 pub mod resolve;
 pub(crate) mod service_plan;
-pub mod stream;
-pub mod tls;
+pub(crate) mod stream;
+pub(crate) mod tls;
 pub(crate) mod trust_cache;

@@ -15,12 +15,12 @@ use crate::sys::service::{Service, option_value};
 /// The `--http` address of a shared service, unless the user has chosen another.
 const SHARED_ADDRESS: &str = "0.0.0.0:65430";
 /// The name of the token file that `--share` creates in the data directory.
-pub(crate) const TOKEN_FILE: &str = "page.token";
+pub const TOKEN_FILE: &str = "page.token";
 /// The number of random bytes in a new token, which people type on their phones.
 const TOKEN_BYTES: usize = 12;
 
 /// A service, and the options that it is going to run with.
-pub(crate) struct ServicePlan<'a> {
+pub struct ServicePlan<'a> {
     service: &'a Service,
     pub data: PathBuf,
     options: String,
@@ -39,7 +39,7 @@ impl<'a> ServicePlan<'a> {
     ///
     /// Fails if an option is unknown, if a port is taken, or if sharing would widen an address that
     /// the user has chosen.
-    pub(crate) fn new(
+    pub fn new(
         service: &'a Service,
         program: &Program,
         defaults: &str,
@@ -89,21 +89,21 @@ impl<'a> ServicePlan<'a> {
         Ok(())
     }
 
-    pub(crate) fn has_option(&self, name: &str) -> bool {
+    pub fn has_option(&self, name: &str) -> bool {
         self.options.split_ascii_whitespace().any(|word| word == name)
     }
 
-    pub(crate) fn http_address(&self) -> Option<SocketAddr> {
+    pub fn http_address(&self) -> Option<SocketAddr> {
         address_option(&self.options, "--http")
     }
 
-    pub(crate) fn token_file(&self) -> Option<&Path> {
+    pub fn token_file(&self) -> Option<&Path> {
         option_value(&self.options, "--http-token-file").map(Path::new)
     }
 
     /// Enables the service, and prints that it is running once `is_ready` returns true. A service
     /// that is ready, and has the installed program and the planned options, is left alone.
-    pub(crate) fn carry_out(&self, is_ready: &dyn Fn() -> bool) -> Result<()> {
+    pub fn carry_out(&self, is_ready: &dyn Fn() -> bool) -> Result<()> {
         let name = self.service.name;
         if !self.was_active && is_ready() && !self.service.is_active() {
             let data = self.data.display();
@@ -136,7 +136,7 @@ impl<'a> ServicePlan<'a> {
 }
 
 /// Creates the page's token in the directory `data`, unless there is one.
-pub(crate) fn create_token(data: &Path) -> Result<()> {
+pub fn create_token(data: &Path) -> Result<()> {
     // The service takes over a directory that it doesn't own yet when it starts.
     files::ensure_dir(data)?;
     let token = hex::encode(&files::random_secret()?[..TOKEN_BYTES]);

@@ -50,7 +50,7 @@ impl TimedStream {
 
     /// Wraps a socket that has not been written to yet. Its send buffer is empty, so the first
     /// small writes can't block and need no timeout.
-    pub(crate) fn newly_connected(stream: TcpStream, deadline: Mono) -> TimedStream {
+    pub fn newly_connected(stream: TcpStream, deadline: Mono) -> TimedStream {
         TimedStream { free_capacity: NEW_SOCKET_CAPACITY, ..TimedStream::new(stream, deadline) }
     }
 
@@ -59,7 +59,7 @@ impl TimedStream {
     }
 
     /// Returns the IP address at this end of the connection.
-    pub(crate) fn local(&self) -> Option<IpAddr> {
+    pub fn local(&self) -> Option<IpAddr> {
         self.stream.local_addr().ok().map(|addr| addr.ip())
     }
 

@@ -17,7 +17,7 @@ use crate::sys::budget::Permit;
 const ADDRESSES_ASSUMED: usize = 2;
 
 /// Returns what a probe of `target` needs in order to start.
-pub(crate) fn cost(target: &Target, demand: Demand, resolver: &Resolver) -> Cost {
+pub fn cost(target: &Target, demand: Demand, resolver: &Resolver) -> Cost {
     let io = match &target.kind {
         CheckKind::Heartbeat(_) | CheckKind::Cron(_) => return Cost::default(),
         CheckKind::Ping => Cost::PROCESS,
@@ -35,7 +35,7 @@ pub(crate) fn cost(target: &Target, demand: Demand, resolver: &Resolver) -> Cost
 }
 
 /// The resources of one running probe.
-pub(crate) struct Allowance {
+pub struct Allowance {
     permit: RefCell<Permit>,
     /// The demand that the permit covers.
     granted: Cell<Demand>,

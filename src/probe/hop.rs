@@ -6,12 +6,12 @@ use std::time::Duration;
 use crate::model::Mono;
 
 /// The time to wait for a reply that may be late rather than lost.
-pub(crate) const PATIENT_TIMEOUT: Duration = Duration::from_secs(5);
+pub const PATIENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The usual initial TTL, with which a ping reaches any host.
-pub(crate) const ECHO_TTL: u8 = 64;
+pub const ECHO_TTL: u8 = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub enum Purpose {
     Gateway,
     /// Like `Gateway`, sent only to find out where packets are lost.
     ExtraGateway,
@@ -36,22 +36,22 @@ pub(crate) enum Purpose {
 
 /// A ping or test connection that is due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct HopPing {
+pub struct HopPing {
     pub destination: IpAddr,
     pub ttl: u8,
     pub timeout: Duration,
     pub sent: Mono,
-    pub(crate) purpose: Purpose,
+    pub purpose: Purpose,
 }
 
 impl HopPing {
     /// Returns a ping that reaches `destination`, or a connection to it.
-    pub(crate) fn direct(destination: IpAddr, purpose: Purpose, sent: Mono) -> HopPing {
+    pub fn direct(destination: IpAddr, purpose: Purpose, sent: Mono) -> HopPing {
         HopPing { destination, ttl: ECHO_TTL, timeout: PATIENT_TIMEOUT, sent, purpose }
     }
 
     /// Returns whether the ping is meant to reach its destination, rather than a router on the way.
-    pub(crate) fn is_direct(&self) -> bool {
+    pub fn is_direct(&self) -> bool {
         self.ttl == ECHO_TTL
     }
 
@@ -70,7 +70,7 @@ impl HopPing {
 
 /// The outcome of a [`HopPing`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum HopReply {
+pub enum HopReply {
     TimeExceeded(IpAddr),
     /// The router at this address replied that it has no route to the destination.
     Unreachable(IpAddr),

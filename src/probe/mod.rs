@@ -10,7 +10,7 @@ pub(crate) mod heartbeat;
 pub(crate) mod hop;
 pub(crate) mod http;
 mod ping;
-pub mod schedule;
+pub(crate) mod schedule;
 pub mod tcp;
 
 use crate::base::text::truncate;

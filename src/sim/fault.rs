@@ -119,7 +119,7 @@ const FAULTS: [Fault; 37] = [
 
 impl Fleet {
     /// Chooses the time of the next fault.
-    pub fn next_fault_at(&mut self) -> Mono {
+    pub(crate) fn next_fault_at(&mut self) -> Mono {
         let rest = self.dice.below(1000 * FAULT_INTERVAL_MAX_S);
         clock::mono().after(Duration::from_millis(rest))
     }
@@ -149,7 +149,7 @@ impl Fleet {
     }
 
     /// Injects a random fault.
-    pub fn fault(&mut self) {
+    pub(crate) fn fault(&mut self) {
         let fault = *self.dice.one_of(&FAULTS);
         let a = self.dice.below(self.agents.len() as u64) as usize;
         let m = self.dice.below(self.managers.len() as u64) as usize;
@@ -231,7 +231,7 @@ impl Fleet {
 
     /// Breaks a connection until `until`. A side that doesn't notice continues until its idle
     /// timeout.
-    pub fn cut(
+    pub(crate) fn cut(
         &mut self,
         a: usize,
         m: usize,
@@ -253,7 +253,7 @@ impl Fleet {
 
     /// Makes all targets unresponsive to agent `a`, until `later` or the next calm. Only one agent
     /// at a time loses its network, because the targets would otherwise appear to be down.
-    pub fn lose_network(&mut self, a: usize, later: Mono) {
+    pub(crate) fn lose_network(&mut self, a: usize, later: Mono) {
         let now = clock::mono();
         let is_lost = self.agents.iter().any(|agent| agent.unresponsive_until > now);
         if is_lost {
@@ -289,7 +289,7 @@ impl Fleet {
 
     /// Applies the periodic clock step of agent `a`'s host. If the host has no clock, reboots it
     /// with the correct time once that is due, or at once if `force` is set.
-    pub fn update_clock(&mut self, a: usize, force: bool) {
+    pub(crate) fn update_clock(&mut self, a: usize, force: bool) {
         let now = clock::mono();
         let host = &mut self.agents[a];
         if host.corrected_at.is_some_and(|at| at <= now) {
@@ -378,7 +378,7 @@ impl Fleet {
     }
 
     /// Kills the agent that is in a crash loop, if its next crash is due.
-    pub fn crash(&mut self) {
+    pub(crate) fn crash(&mut self) {
         let now = clock::mono();
         let Some(Crashes { of, left, .. }) = self.crashes.take_if(|c| c.at <= now) else {
             return;

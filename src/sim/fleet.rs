@@ -22,9 +22,8 @@ use crate::manager::simulated::SimManager;
 use crate::model::alert::Notification;
 use crate::model::{FailureKind, Mono, Name, Target};
 use crate::probe::hop::HopReply;
-use crate::sys::clock;
 use crate::sys::clock::simulated::{self as time, SeededRng};
-use crate::sys::files;
+use crate::sys::{clock, files};
 
 pub const AGENTS: usize = 3;
 pub const TARGETS: usize = 5;
@@ -56,19 +55,19 @@ const LOG_MAX: usize = 200;
 
 /// The hosts and connections of one simulated run.
 pub struct Fleet {
-    pub dice: SeededRng,
-    pub operator: Operator,
-    pub agents: Vec<Host<SimAgent>>,
-    pub managers: Vec<Host<SimManager>>,
+    pub(crate) dice: SeededRng,
+    pub(crate) operator: Operator,
+    pub(crate) agents: Vec<Host<SimAgent>>,
+    pub(crate) managers: Vec<Host<SimManager>>,
     /// The connections, indexed by agent and then by manager.
-    pub wires: Vec<Vec<Wire>>,
-    pub spool_limit: u64,
+    pub(crate) wires: Vec<Vec<Wire>>,
+    pub(crate) spool_limit: u64,
     /// An additional agent that sends extreme values.
-    pub hostile: extremes::Agent,
-    pub truth: Truth,
-    pub faults: u64,
+    pub(crate) hostile: extremes::Agent,
+    pub(crate) truth: Truth,
+    pub(crate) faults: u64,
     fault_at: Option<Mono>,
-    pub crashes: Option<Crashes>,
+    pub(crate) crashes: Option<Crashes>,
     /// When the heartbeat's job next runs, if the fleet has one.
     job_at: Option<Mono>,
     /// The latest deadline that the agent may have restored in place of one that it couldn't save.
@@ -83,11 +82,11 @@ pub struct Fleet {
     /// The same after a loss of the network, which looks like a reboot of the router.
     router_started_at: [Mono; AGENTS],
     /// The quality of all connections, or `None` to choose one at random for each.
-    pub quality: Option<Quality>,
+    pub(crate) quality: Option<Quality>,
     /// The messages that each manager's receiver has received.
-    pub delivered: Vec<Vec<Notification>>,
+    pub(crate) delivered: Vec<Vec<Notification>>,
     /// Each manager's history limit, in bytes.
-    pub history_limit: u64,
+    pub(crate) history_limit: u64,
     trace: DefaultHasher,
     log: VecDeque<String>,
     /// 1 prints every event, and 2 also every line that an agent or a manager receives.
@@ -100,7 +99,7 @@ fn fails_to_notify(host: &Host<SimManager>) -> bool {
 
 impl Fleet {
     /// Creates a fleet in which no program has started yet.
-    pub fn new(seed: u64) -> Fleet {
+    pub(crate) fn new(seed: u64) -> Fleet {
         let mut dice = SeededRng::new(seed ^ 0x5eed);
         time::set_mono(Mono(1_000_000));
         let managers = 1 + dice.below(2) as usize;
@@ -147,7 +146,7 @@ impl Fleet {
     }
 
     /// Adds a heartbeat, and quiet hours of a few minutes, which begin within twenty.
-    pub fn add_heartbeat_and_quiet_hours(&mut self) {
+    pub(crate) fn add_heartbeat_and_quiet_hours(&mut self) {
         self.operator.add_heartbeat();
         self.job_at = Some(clock::mono());
         let from = 1 + self.dice.below(20);
@@ -156,7 +155,7 @@ impl Fleet {
     }
 
     /// Logs an event. It becomes part of the trace, and is shown with a violation.
-    pub fn log_event(&mut self, text: &str) {
+    pub(crate) fn log_event(&mut self, text: &str) {
         let now = clock::mono().0 as f64 / 1e6;
         self.trace.write(text.as_bytes());
         if self.log.len() >= LOG_MAX {
@@ -173,7 +172,7 @@ impl Fleet {
     }
 
     /// Runs the fleet with faults, for a random time.
-    pub fn storm(&mut self) -> Result<(), Violation> {
+    pub(crate) fn storm(&mut self) -> Result<(), Violation> {
         self.log_event("storm");
         let lasts = Duration::from_secs(1 + self.dice.below(STORM_MAX_S));
         let end = clock::mono().after(lasts);
@@ -185,7 +184,7 @@ impl Fleet {
     }
 
     /// Repairs everything, waits until the fleet has recovered, and checks it.
-    pub fn calm(&mut self) -> Result<(), Violation> {
+    pub(crate) fn calm(&mut self) -> Result<(), Violation> {
         self.log_event("calm");
         let now = clock::mono();
         for a in 0..self.agents.len() {
@@ -248,14 +247,14 @@ impl Fleet {
     }
 
     /// Ends the run, and checks all histories.
-    pub fn finish(mut self) -> Result<Run, Violation> {
+    pub(crate) fn finish(mut self) -> Result<Run, Violation> {
         let found = self.check_final_state();
         let records = found.map_err(|text| self.violation(text))?;
         Ok(Run { trace: self.trace.finish(), records, faults: self.faults })
     }
 
     /// Runs the simulation until `end`.
-    pub fn run_until(&mut self, end: Mono) -> Result<(), Violation> {
+    pub(crate) fn run_until(&mut self, end: Mono) -> Result<(), Violation> {
         loop {
             let next = self.next_at().max(clock::mono());
             if next > end {
@@ -575,7 +574,7 @@ impl Fleet {
     }
 
     /// Ends the manager's side of a connection. It dials again after a random pause.
-    pub fn end_link(&mut self, a: usize, m: usize, why: &str) {
+    pub(crate) fn end_link(&mut self, a: usize, m: usize, why: &str) {
         let wire = &mut self.wires[a][m];
         let Some(side) = wire.manager.take() else {
             return;
@@ -671,7 +670,7 @@ impl Fleet {
     }
 
     /// Kills an agent, or cuts its host's power if `power` is set.
-    pub fn stop_agent(&mut self, a: usize, start_at: Mono, power: bool) {
+    pub(crate) fn stop_agent(&mut self, a: usize, start_at: Mono, power: bool) {
         for m in 0..self.managers.len() {
             self.wires[a][m].agent = None;
             if power {
@@ -697,7 +696,7 @@ impl Fleet {
     }
 
     /// Kills a manager, or cuts its host's power if `power` is set.
-    pub fn stop_manager(&mut self, m: usize, start_at: Mono, power: bool) {
+    pub(crate) fn stop_manager(&mut self, m: usize, start_at: Mono, power: bool) {
         self.truth.manager_stopped(m);
         let host = &mut self.managers[m];
         let error_ms = host.program.as_ref().map(|manager| clock_error_ms(manager.now()));
@@ -722,13 +721,13 @@ impl Fleet {
     }
 
     /// Edits the fleet file of all managers.
-    pub fn change_fleet(&mut self) {
+    pub(crate) fn change_fleet(&mut self) {
         self.operator.edit(&mut self.dice);
         self.save_fleet();
     }
 
     /// Writes the fleet file with the operator's current settings.
-    pub fn save_fleet(&mut self) {
+    pub(crate) fn save_fleet(&mut self) {
         let mut targets = self.operator.targets();
         targets
             .push(format!(r#"{{"name":"web","address":"w.example:80","agents":["{HOSTILE}"]}}"#));
@@ -754,14 +753,14 @@ impl Fleet {
     }
 
     /// Writes the valid fleet file, replacing one that a fault may have damaged.
-    pub fn repair_fleet(&mut self) {
+    pub(crate) fn repair_fleet(&mut self) {
         let text = self.truth.fleet.clone();
         self.write_fleet(text.as_bytes());
         self.truth.publish(&fleet_path(0), &self.agents);
     }
 
     /// Writes a truncated fleet file.
-    pub fn break_fleet(&mut self) {
+    pub(crate) fn break_fleet(&mut self) {
         let text = self.truth.fleet.clone();
         self.write_fleet(&text.as_bytes()[..text.len() / 2]);
     }
@@ -775,13 +774,13 @@ impl Fleet {
     }
 
     /// Takes a random target down or brings it back up, and returns its index.
-    pub fn flip_target(&mut self) -> usize {
+    pub(crate) fn flip_target(&mut self) -> usize {
         let t = self.dice.below(self.operator.target_count() as u64) as usize;
         self.flip(t);
         t
     }
 
-    pub fn flip(&mut self, t: usize) {
+    pub(crate) fn flip(&mut self, t: usize) {
         self.truth.up[t] = !self.truth.up[t];
         self.truth.was_down[t] = true;
     }

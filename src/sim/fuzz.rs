@@ -225,7 +225,7 @@ fn accepted_requests_have_a_path_and_a_short_body() {
     .map(|text| text.as_bytes().to_vec())
     .into();
     fuzz("requests", &golden, |input| {
-        if let Ok(request) = request::read(&mut &*input, Ipv4Addr::LOCALHOST.into()) {
+        if let Ok(request) = request::tests::read(&mut &*input, Ipv4Addr::LOCALHOST.into()) {
             assert!(request.path.starts_with('/') && request.body.len() <= BODY_BYTES_MAX);
         }
     });

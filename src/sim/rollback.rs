@@ -22,7 +22,7 @@ const UNSENT_MAX: u64 = 5;
 impl Fleet {
     /// Rolls agent `a` back, if it has a session with manager `m`. That breaks the connection
     /// without the agent noticing, and the next one begins after `until`.
-    pub fn restore_snapshot(&mut self, a: usize, m: usize, until: Mono) {
+    pub(crate) fn restore_snapshot(&mut self, a: usize, m: usize, until: Mono) {
         // The agent's messages use its host's clock.
         self.agents[a].enter();
         let hello = self.agents[a].program.as_ref().map(SimAgent::hello);

@@ -25,7 +25,7 @@ static LATEST: Mutex<Option<BootTime>> = Mutex::new(None);
 
 /// Returns the milliseconds since boot, including time spent asleep, given a reading of both
 /// clocks. Returns `None` on systems other than macOS and the BSDs.
-pub(crate) fn uptime_ms(wall: Wall, mono: Mono) -> Option<u64> {
+pub fn uptime_ms(wall: Wall, mono: Mono) -> Option<u64> {
     if cfg!(any(not(unix), target_os = "linux")) {
         return None;
     }

@@ -11,13 +11,13 @@ static LEDGER: LazyLock<Mutex<Ledger>> =
     LazyLock::new(|| Mutex::new(Ledger::new(files::process_limits())));
 
 /// Locks the ledger. The caller must not drop a [`Permit`] while it holds the lock.
-pub(crate) fn ledger() -> MutexGuard<'static, Ledger> {
+pub fn ledger() -> MutexGuard<'static, Ledger> {
     lock(&LEDGER)
 }
 
 /// Resources from the budget, which return to it when the permit is dropped.
 #[derive(Debug)]
-pub(crate) struct Permit {
+pub struct Permit {
     class: Class,
     cost: Cost,
 }

@@ -12,7 +12,7 @@ thread_local! {
 }
 
 /// Runs `work`, in which [`check`] fails whenever `is_cancelled` returns true.
-pub(crate) fn run<T>(is_cancelled: Box<dyn Fn() -> bool>, work: impl FnOnce() -> T) -> T {
+pub fn run<T>(is_cancelled: Box<dyn Fn() -> bool>, work: impl FnOnce() -> T) -> T {
     let outer = IS_CANCELLED.replace(Some(is_cancelled));
     let result = work();
     IS_CANCELLED.set(outer);
@@ -20,7 +20,7 @@ pub(crate) fn run<T>(is_cancelled: Box<dyn Fn() -> bool>, work: impl FnOnce() ->
 }
 
 /// Fails if the work of this thread is no longer wanted.
-pub(crate) fn check() -> Result<()> {
+pub fn check() -> Result<()> {
     if IS_CANCELLED.with_borrow(|test| test.as_ref().is_some_and(|is_cancelled| is_cancelled())) {
         return Err(Error::new("the request was abandoned"));
     }

@@ -13,7 +13,7 @@ use crate::model::Mono;
 const KILL_WAIT: Duration = Duration::from_millis(20);
 
 /// Runs a system utility to completion and returns its stdout, or `None` if it fails.
-pub(crate) fn output(program: impl AsRef<OsStr>, args: &[impl AsRef<OsStr>]) -> Option<String> {
+pub fn output(program: impl AsRef<OsStr>, args: &[impl AsRef<OsStr>]) -> Option<String> {
     let mut command = Command::new(program);
     let output = command.args(args).stdin(Stdio::null()).stderr(Stdio::null()).output().ok()?;
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
@@ -25,7 +25,7 @@ pub(crate) fn output(program: impl AsRef<OsStr>, args: &[impl AsRef<OsStr>]) -> 
 /// for the children that it started. A shell reaps all of its children while it waits for one. If
 /// there is no shell, this function returns; in that case there are also no scripts that could
 /// leave orphans.
-pub(crate) fn hand_process_one_to_shell() {
+pub fn hand_process_one_to_shell() {
     #[cfg(unix)]
     if std::process::id() == 1 {
         let mut shell = Command::new("/bin/sh");
@@ -39,12 +39,12 @@ pub(crate) fn hand_process_one_to_shell() {
 ///
 /// The interval grows with the running time, so that a quick exit is noticed soon and a long wait
 /// causes few wakeups. The shortest is enough for a `ping` within the LAN.
-pub(crate) fn poll_interval(elapsed: Duration) -> Duration {
+pub fn poll_interval(elapsed: Duration) -> Duration {
     (elapsed / 2).clamp(Duration::from_millis(5), Duration::from_millis(100))
 }
 
 /// Waits for the child to exit. Returns `None` if it is still running at `deadline`.
-pub(crate) fn wait(child: &mut Child, deadline: Mono) -> io::Result<Option<ExitStatus>> {
+pub fn wait(child: &mut Child, deadline: Mono) -> io::Result<Option<ExitStatus>> {
     let started = clock::mono();
     loop {
         let status = child.try_wait()?;
@@ -58,7 +58,7 @@ pub(crate) fn wait(child: &mut Child, deadline: Mono) -> io::Result<Option<ExitS
 
 /// Kills the child and its process group. The child must not have been reaped yet, or its ID could
 /// already belong to another process.
-pub(crate) fn kill(child: &mut Child) {
+pub fn kill(child: &mut Child) {
     // The standard library cannot signal a process group, so use the shell's `kill` builtin
     // (without `--`, which some shells reject). In a container without a shell, only the child is
     // killed.

@@ -75,7 +75,7 @@ pub struct Program {
     /// Text to print after the options, or before them if it starts with `Commands`. May be empty.
     pub more: &'static str,
     /// Maximum number of positional arguments.
-    pub free_max: usize,
+    pub positionals_max: usize,
 }
 
 impl Program {
@@ -214,7 +214,7 @@ pub fn parse(program: &'static Program, args: Vec<OsString>) -> Result<Args, Ear
     let mut options_ended = false;
     while let Some(arg) = args.next() {
         if options_ended || arg == "-" || !arg.starts_with('-') {
-            if parsed.free.len() == program.free_max {
+            if parsed.free.len() == program.positionals_max {
                 return Err(format!("unexpected argument \"{}\"", redact_input(&arg)).into());
             }
             parsed.free.push(arg);
@@ -328,7 +328,7 @@ pub fn print(text: &str) {
 }
 
 /// Like [`print()`], for sentences, which are wrapped on a terminal.
-pub(crate) fn print_message(text: &str) {
+pub fn print_message(text: &str) {
     print(&terminal::fit(text));
 }
 
@@ -385,7 +385,7 @@ mod tests {
             "--a-rather-long-option PLACEHOLDER  below",
         ],
         more: "short\n  indented words that go on for long enough to be wrapped, and then keep their indentation",
-        free_max: 1,
+        positionals_max: 1,
     };
 
     fn parse_words(words: &[&str]) -> Result<Args, EarlyExit> {
@@ -432,7 +432,7 @@ mod tests {
                 "--name NAME  a word",
             ],
             more: "",
-            free_max: 0,
+            positionals_max: 0,
         };
         let whole = |name: &str| absolute(name).unwrap().display().to_string();
         for (word, expected) in [

@@ -13,30 +13,30 @@ use crate::sys::files::{self, StateFile};
 /// The variable with the host's address. The images define it, with an empty value.
 const HOST_VARIABLE: &str = "TCPMON_HOST";
 /// The variable with the invitation that an agent uses when it starts.
-pub(crate) const INVITATION_VARIABLE: &str = "TCPMON_INVITATION";
+pub const INVITATION_VARIABLE: &str = "TCPMON_INVITATION";
 /// The command that removes an agent's container with all its data.
-pub(crate) const REMOVE_AGENT: &str = "docker rm -f tcpmon-agent && docker volume rm tcpmon-agent";
+pub const REMOVE_AGENT: &str = "docker rm -f tcpmon-agent && docker volume rm tcpmon-agent";
 
-pub(crate) fn is_inside() -> bool {
+pub fn is_inside() -> bool {
     env::var_os(HOST_VARIABLE).is_some()
 }
 
 /// Returns the command that starts an agent in a container.
-pub(crate) fn agent_command(invitation: &str) -> String {
+pub fn agent_command(invitation: &str) -> String {
     format!(
         "{INVITATION_VARIABLE}='{invitation}' docker compose -f docs/packaging/compose.yaml up -d agent"
     )
 }
 
 /// Returns the host's address, or `None` if it is unknown or this is not a container.
-pub(crate) fn host() -> Option<Host> {
+pub fn host() -> Option<Host> {
     let text = env::var(HOST_VARIABLE).ok()?;
     let saved = || host_file()?.read::<String>().ok()?;
     parse_host(&saved().unwrap_or(text))
 }
 
 /// Saves the host's address if the variable has one, and fails if that is invalid.
-pub(crate) fn remember_host() -> Result<()> {
+pub fn remember_host() -> Result<()> {
     let Some(text) = env::var(HOST_VARIABLE).ok().filter(|text| !text.is_empty()) else {
         return Ok(());
     };
@@ -51,7 +51,7 @@ pub(crate) fn remember_host() -> Result<()> {
 }
 
 /// Returns a warning for output that has the container's own address instead of the host's.
-pub(crate) fn unknown_host_warning() -> Option<String> {
+pub fn unknown_host_warning() -> Option<String> {
     (is_inside() && host().is_none()).then(|| {
         format!(
             "warning: other machines can't reach this container's own address; give the host's once: \

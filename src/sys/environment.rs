@@ -8,7 +8,7 @@ use crate::sys::cli::{Args, Program};
 use crate::sys::{container, files};
 
 /// Returns the value of a variable, or `None` if it is unset or not valid Unicode.
-pub(crate) fn variable(name: &str) -> Option<String> {
+pub fn variable(name: &str) -> Option<String> {
     env::var(name).ok()
 }
 
@@ -17,7 +17,7 @@ pub(crate) fn variable(name: &str) -> Option<String> {
 /// `role` is `manager` or `agent`. Every command keeps the data directory, and `keeps` says which
 /// other options of `args` it keeps. Paths become absolute, because the user's shell may be in
 /// another directory.
-pub(crate) fn register_commands(
+pub fn register_commands(
     role: &str,
     args: &Args,
     programs: impl Iterator<Item = &'static Program>,
@@ -62,7 +62,7 @@ fn executable(name: &str, is_service: bool) -> String {
 }
 
 /// Returns the first executable file with this name in `PATH`.
-pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
+pub fn find_program(name: &str) -> Option<PathBuf> {
     let file_name = format!("{name}{}", env::consts::EXE_SUFFIX);
     let dirs = env::var_os("PATH")?;
     env::split_paths(&dirs).map(|dir| dir.join(&file_name)).find(|path| files::is_executable(path))

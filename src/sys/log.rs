@@ -8,8 +8,7 @@ use std::fmt::Display;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use crate::base::text;
-use crate::base::units;
+use crate::base::{text, units};
 use crate::model::Mono;
 use crate::sys::{clock, terminal};
 
@@ -37,14 +36,14 @@ fn write_line(text: &str) {
 }
 
 /// Logs `reason` even during a [`Pause`], and exits with code 1.
-pub(crate) fn exit_with(reason: impl Display) -> ! {
+pub fn exit_with(reason: impl Display) -> ! {
     resume();
     line(reason);
     std::process::exit(1);
 }
 
 /// Holds back the log while something else draws on the terminal. Dropping it prints the lines.
-pub(crate) struct Pause(());
+pub struct Pause(());
 
 impl Pause {
     pub fn begin() -> Pause {
@@ -59,7 +58,7 @@ impl Drop for Pause {
     }
 }
 
-pub(crate) fn is_paused() -> bool {
+pub fn is_paused() -> bool {
     lock_backlog().is_some()
 }
 
@@ -128,7 +127,7 @@ impl LogLimit {
     }
 
     /// Logs `text` if [`LogLimit::allow`] allows it.
-    pub(crate) fn log(&mut self, text: String, max: usize, now: Mono) {
+    pub fn log(&mut self, text: String, max: usize, now: Mono) {
         self.allow(text, max, now).into_iter().for_each(line);
     }
 }

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::fs;
 use std::time::Duration;
 
-use tcpmon::base::units::format_count;
-use tcpmon::sys::{clock, files};
+use tcpmon::sys::clock;
+use tcpmon::testing::{files, format_count};
 
 use crate::fake::Waiting;
 use crate::manager::{age, fill, run, serve, targets};

@@ -2,12 +2,13 @@
 
 use std::net::{SocketAddr, TcpListener};
 
-use tcpmon::link::channel::{self, Channel, ChannelWriter, LocalEndpoint};
-use tcpmon::link::protocol::{EpochRange, Message, Role, Status};
-use tcpmon::model::key::Identity;
-use tcpmon::model::record::{self, Body, SeqSpan};
-use tcpmon::model::{Epoch, Failure, FailureKind, Mono, Name, Phases, Sample, Wall};
+use tcpmon::model::record::Body;
+use tcpmon::model::{Epoch, Failure, FailureKind, Mono, Name, Phases, Sample, Wall, record};
 use tcpmon::sys::clock;
+use tcpmon::testing::{
+    Channel, ChannelWriter, EpochRange, Identity, LocalEndpoint, Message, Role, SeqSpan, Status,
+    channel,
+};
 
 use crate::support::{SCRIPT_TIMEOUT, name};
 

@@ -9,9 +9,9 @@ use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use tcpmon::base::json::{self, Value};
 use tcpmon::model::Mono;
 use tcpmon::sys::clock;
+use tcpmon::testing::{Value, json};
 
 use crate::support::{AGENT, Dir, MANAGER, NAME, Running, arg, until};
 

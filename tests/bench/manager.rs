@@ -6,12 +6,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tcpmon::fleet::{KeyRule, parse_fleet};
-use tcpmon::manager::board::Board;
-use tcpmon::manager::silences::Silences;
 use tcpmon::model::record::{Body, Record};
 use tcpmon::model::{Epoch, Failure, FailureKind, Name, Sample, Wall};
 use tcpmon::sys::clock;
-use tcpmon::sys::journal::list_segments;
+use tcpmon::testing::{Board, Perspective, Silences, State, list_segments};
 
 use crate::fake::{self, Fake, Waiting};
 use crate::load::{Sink, Site, fleet};
@@ -236,6 +234,7 @@ pub fn judge(_: &Dir, table: &mut Table) {
     let agents = [1, 2, 3].map(agent).join(",");
     let text = format!(r#"{{"agents":[{agents}],"targets":[{}]}}"#, entries.join(","));
     let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).expect("a fleet");
+    let agent_names: [Name; 3] = [1, 2, 3].map(|n| format!("agent-{n}").parse().expect("a name"));
     let at = |second: u64| Wall(1_800_000_000_000 + second * 1_000);
     let mut board = Board::default();
     board.set_fleet(&fleet, at(0));
@@ -250,15 +249,16 @@ pub fn judge(_: &Dir, table: &mut Table) {
             let sample = Sample { failure: failure.clone(), ..fake::sample(target, now, seq) };
             seq += 1;
             let record = Record { seq, at: now, body: Body::Result(sample) };
-            for agent in &fleet.agents {
-                board.record(&agent.name, Epoch(1), &record, |at| at, now);
+            for agent in &agent_names {
+                board.record(agent, Epoch(1), &record, |at| at, now);
             }
         }
         let began = clock::mono();
         board.settle(now, &Silences::default().muted(&fleet, now));
         took.push(clock::mono().since(began).as_secs_f64() * 1e3);
     }
-    let down = board.snapshot(at(60)).down;
+    let statuses = board.snapshot_for(Perspective::Measured, at(60)).statuses;
+    let down = statuses.iter().filter(|status| status.state == State::Down).count();
     assert_eq!(down, TARGETS, "all are down");
     table.timing("5,000 targets down at once: the judge", "ms", 50.0, took[5]);
 }

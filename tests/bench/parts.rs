@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use tcpmon::model::record::{self, Record, SeqSpan};
-use tcpmon::model::{Epoch, Id, NameInterner, Wall};
+use tcpmon::model::record::Record;
+use tcpmon::model::{Epoch, Id, Wall, record};
 use tcpmon::sys::clock;
-use tcpmon::sys::journal::{Appender, Depth, Index, SegmentHeader};
+use tcpmon::sys::journal::SegmentHeader;
+use tcpmon::testing::{Appender, Depth, Index, NameInterner, SeqSpan};
 
 use crate::fake;
 use crate::support::{AGENT, Dir, Running, arg, name};

@@ -5,11 +5,9 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::process::Command;
 
-use tcpmon::base::json;
-use tcpmon::link::protocol::encryption::sealed_len;
-use tcpmon::link::protocol::{Hello, LINE_BYTES_MAX, Message, Role};
 use tcpmon::model::record::{Body, Record};
 use tcpmon::model::{Id, Wall};
+use tcpmon::testing::{Hello, LINE_BYTES_MAX, Message, Role, json, sealed_len};
 
 use super::support::{Peer, Running, manager, program, run, until, verdict};
 

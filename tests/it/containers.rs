@@ -4,7 +4,7 @@
 use std::fs;
 use std::process::Command;
 
-use tcpmon::model::invitation::Invitation;
+use tcpmon::testing::Invitation;
 
 use super::support::{Running, Site, program, run, until};
 

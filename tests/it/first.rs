@@ -7,8 +7,8 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use tcpmon::fleet::KeyRule;
-use tcpmon::manager::shared::{ManagerOptions, Shared};
 use tcpmon::sys::clock;
+use tcpmon::testing::{ManagerOptions, Shared};
 
 use super::support::{Finished, Running, Site, program, run, run_with, until};
 

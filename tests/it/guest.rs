@@ -5,11 +5,9 @@ use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
-use tcpmon::config::agent_config_json;
 use tcpmon::model::record::{Body, Record};
-use tcpmon::model::script::Script;
-use tcpmon::model::script::preset::{Preset, mysql_login, mysql_packet};
 use tcpmon::model::{ProbeSettings, Target};
+use tcpmon::testing::{Preset, Script, agent_config_json, mysql_login, mysql_packet};
 
 use super::support::{Peer, Running, SCRIPT_TIMEOUT, own_loopback, program, until, verdict};
 

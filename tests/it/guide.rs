@@ -12,8 +12,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use tcpmon::base::json::{Kind, Value, parse, quote};
-use tcpmon::manager::COMMANDS;
+use tcpmon::testing::{COMMANDS, Kind, Value, parse, quote};
 use tempfile::TempDir;
 
 use super::support::{Finished, Running, Sink, own_loopback, program, run};

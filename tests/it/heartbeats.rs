@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::SocketAddr;
 
-use tcpmon::base::json;
+use tcpmon::testing::json;
 
 use super::support::{
     Running, Sink, Site, ask, files_in, get, get_with, own_loopback, run, run_with, until,

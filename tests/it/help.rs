@@ -7,15 +7,14 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use tcpmon::sys::cli::Program;
-use tcpmon::{agent, manager, server};
+use tcpmon::testing::Program;
 
 use crate::support::{program, run};
 
 /// The three programs, each with its commands.
 fn all() -> [Vec<&'static Program>; 3] {
-    let manager = manager::COMMANDS.iter().map(|(program, _)| *program).collect();
-    [server::PROGRAMS.to_vec(), agent::PROGRAMS.to_vec(), manager]
+    let manager = tcpmon::testing::COMMANDS.iter().map(|(program, _)| *program).collect();
+    [tcpmon::testing::SERVER_PROGRAMS.to_vec(), tcpmon::testing::AGENT_PROGRAMS.to_vec(), manager]
 }
 
 fn root() -> &'static Path {

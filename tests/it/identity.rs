@@ -3,9 +3,8 @@
 use std::fs;
 use std::net::SocketAddr;
 
-use tcpmon::base::json::{self, Value};
-use tcpmon::base::units::timestamp;
 use tcpmon::sys::clock;
+use tcpmon::testing::{Value, json, timestamp};
 
 use super::support::{Finished, Running, Site, long, run, until};
 

@@ -11,10 +11,9 @@ use std::fs;
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
-use tcpmon::base::json::{self, Value};
-use tcpmon::link::protocol::{Hello, Message, Role, content_hash};
 use tcpmon::model::Wall;
 use tcpmon::model::record::Record;
+use tcpmon::testing::{Hello, Message, Role, Value, content_hash, json};
 
 use crate::support::{Peer, Running, manager, program};
 

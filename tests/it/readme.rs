@@ -6,7 +6,7 @@
 use std::fs;
 use std::net::SocketAddr;
 
-use tcpmon::manager::command::control_client::{FRAME, send_request};
+use tcpmon::testing::{FRAME, send_request};
 
 use super::support::{Running, Site, own_loopback, program, run, until};
 

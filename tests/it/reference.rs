@@ -8,17 +8,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use tcpmon::base::json::{self, Kind, Value};
-use tcpmon::config::{
-    AGENTS_MAX, Entry, ProbeModule, RawStep, TARGETS_MAX, parse_modules, settings,
+use tcpmon::fleet::{Fleet, KeyRule, parse_fleet};
+use tcpmon::testing::{
+    AGENTS_MAX, AlertRule, Defaults, Entry, ExportRule, FleetAgent, FleetGroup, FleetTarget, Kind,
+    Maintenance, PageSettings, ProbeModule, RawStep, TARGETS_MAX, Value, json, parse_modules,
+    preset, settings,
 };
-use tcpmon::fleet::{
-    Defaults, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule, PageSettings, parse_fleet,
-};
-use tcpmon::model::alert::AlertRule;
-use tcpmon::model::influx::ExportRule;
-use tcpmon::model::maintenance::Maintenance;
-use tcpmon::model::script::preset;
 
 fn is_blessed() -> bool {
     std::env::var_os("TCPMON_BLESS").is_some()
@@ -196,7 +191,7 @@ fn usual<T: Entry>() -> Vec<Setting> {
 
 #[test]
 fn the_reference_lists_every_key_of_the_fleet_file() {
-    let target = Fleet::default().in_force(&FleetTarget::default());
+    let target = tcpmon::testing::default_target();
     let defaults = Defaults { settings: target.settings, ..Defaults::default() };
     let defaults = settings(&defaults);
     keys("file", "@", "", &usual::<Fleet>(), &[]);

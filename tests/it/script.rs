@@ -4,11 +4,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tcpmon::config::agent_config_json;
 use tcpmon::model::record::{Body, Record};
-use tcpmon::model::script::preset::Preset;
-use tcpmon::model::script::{Expect, Script, Step};
 use tcpmon::model::{FailureKind, ProbeSettings, Sample, Target, Want};
+use tcpmon::testing::{Expect, Preset, Script, Step, agent_config_json};
 
 use super::support::{Peer, Running, SCRIPT_TIMEOUT, own_loopback, program, verdict};
 
@@ -113,7 +111,7 @@ fn a_target_is_up_if_it_answers_as_expected() {
         .map(|(name, addr, want, steps, _)| target(name, *addr, *want, steps.clone()))
         .collect();
     let mute = targets.iter_mut().find(|target| target.name.as_str() == "mute").unwrap();
-    Arc::make_mut(&mut mute.terms).timeout = Duration::from_millis(500);
+    Arc::make_mut(&mut mute.settings).timeout = Duration::from_millis(500);
     for ((name, addr, _, _, expected), sample) in cases.iter().zip(results(&targets)) {
         let found = match &sample.failure {
             None => "ok".to_string(),

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use tcpmon::base::json;
+use tcpmon::testing::json;
 
 use super::support::{Finished, Running, Site, get, program, run};
 use super::web::http_of;

@@ -13,7 +13,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use tcpmon::base::json::{self, Kind, Value};
+use tcpmon::testing::{Kind, Value, json};
 
 use super::reference;
 use super::support::{

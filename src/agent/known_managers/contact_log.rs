@@ -22,7 +22,7 @@ const REASONS_MAX: usize = 16;
 
 /// The agent's state at one moment.
 #[derive(Clone, Copy)]
-pub(crate) struct Activity {
+pub struct Activity {
     pub now: Mono,
     pub targets: usize,
     /// The number of results since the agent started.
@@ -33,7 +33,7 @@ pub(crate) struct Activity {
 
 /// The default is the state at the agent's start, when there has been no contact yet.
 #[derive(Default)]
-pub(crate) struct ContactLog {
+pub struct ContactLog {
     is_connected: bool,
     /// When contact was last made or lost.
     since: Mono,
@@ -46,12 +46,12 @@ pub(crate) struct ContactLog {
 }
 
 impl ContactLog {
-    pub(crate) fn is_flapping(&self) -> bool {
+    pub fn is_flapping(&self) -> bool {
         self.failures >= FLAPPING_FROM
     }
 
     /// Records the start of a session, which `line` describes. Returns the line to log, if any.
-    pub(crate) fn record_start(&mut self, line: String, agent: Activity) -> Option<String> {
+    pub fn record_start(&mut self, line: String, agent: Activity) -> Option<String> {
         let was_reported = self.reported_after.take().is_some();
         let saved = self.lost.take().map_or(0, |lost| agent.results.saturating_sub(lost.results));
         self.is_connected = true;
@@ -67,7 +67,7 @@ impl ContactLog {
     ///
     /// `lost` is the agent's state at the last contact. It is `None` if the session was replaced by
     /// another one, or if the manager never accepted it.
-    pub(crate) fn record_end(
+    pub fn record_end(
         &mut self,
         manager: &Name,
         origin: &str,
@@ -105,7 +105,7 @@ impl ContactLog {
     }
 
     /// Returns the line that has become due by the passing of time, if any.
-    pub(crate) fn poll(&mut self, manager: &Name, agent: Activity) -> Option<String> {
+    pub fn poll(&mut self, manager: &Name, agent: Activity) -> Option<String> {
         let elapsed = agent.now.since(self.since);
         if self.is_connected {
             if elapsed < STABLE_AFTER {

@@ -27,7 +27,7 @@ use crate::sys::{clock, log};
 const EARLY_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Restricts a link to a manager that the agent had joined before the present one.
-pub(crate) struct FormerLink {
+pub struct FormerLink {
     manager: Id,
     key: Key,
     has_connected: AtomicBool,
@@ -35,16 +35,16 @@ pub(crate) struct FormerLink {
 }
 
 impl FormerLink {
-    pub(crate) fn new(manager: Id, key: Key) -> FormerLink {
+    pub fn new(manager: Id, key: Key) -> FormerLink {
         FormerLink { manager, key, has_connected: false.into(), is_closed: false.into() }
     }
 
-    pub(crate) fn has_connected(&self) -> bool {
+    pub fn has_connected(&self) -> bool {
         self.has_connected.load(Ordering::SeqCst)
     }
 
     /// Prevents further sessions.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         self.is_closed.store(true, Ordering::SeqCst);
     }
 
@@ -167,7 +167,7 @@ fn connect(
 ) -> Result<(Channel, Arc<Session>)> {
     let keys = former.map(|link| vec![link.key.clone()]).or_else(|| agent.keys.clone());
     let mut channel =
-        channel::dial_observed(resolver, address, keys, key_index, &agent.me(), &mut |dialled| {
+        channel::dial(resolver, address, keys, key_index, &agent.me(), &mut |dialled| {
             record_attempt(agent, dialled)
         })?;
     if let Some(link) = former {

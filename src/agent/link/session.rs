@@ -40,7 +40,7 @@ const FULL_LIST_MAX: usize = 32;
 
 /// State shared by a session's reader and writer threads.
 #[derive(Default)]
-pub(crate) struct SessionState {
+pub struct SessionState {
     /// Queued replies to the manager. They take priority over all other outgoing messages.
     pub outbox: VecDeque<Message>,
     /// Whether the manager has reported which records it has.
@@ -62,13 +62,13 @@ pub(crate) struct SessionState {
 
 /// An admitted session with a manager. Dropping it marks the manager as disconnected.
 pub struct Session {
-    pub(crate) agent: Arc<Agent>,
-    pub(crate) serial: u64,
-    pub(crate) manager: Hello,
+    pub agent: Arc<Agent>,
+    pub serial: u64,
+    pub manager: Hello,
     rights: Rights,
     /// The manager's address, or `None` for an in-process connection.
     peer: Option<IpAddr>,
-    pub(crate) shared: Mutex<SessionState>,
+    pub shared: Mutex<SessionState>,
 }
 
 impl Drop for Session {
@@ -113,11 +113,7 @@ pub fn admit(
 impl Session {
     /// Reads and handles messages until the session ends, and returns the reason that it ended.
     /// The reason is empty if the manager only looked at the agent. `observe` sees each line first.
-    pub(crate) fn read(
-        &self,
-        reader: &mut ChannelReader,
-        mut observe: impl FnMut(&[u8]),
-    ) -> String {
+    pub fn read(&self, reader: &mut ChannelReader, mut observe: impl FnMut(&[u8])) -> String {
         loop {
             match reader.receive(Mono(u64::MAX), "manager") {
                 Ok(true) => {
@@ -133,7 +129,7 @@ impl Session {
     }
 
     /// Handles one line from the manager. Returns an error with the reason if the session must end.
-    pub(crate) fn handle_line(&self, line: &[u8]) -> Result<(), String> {
+    pub fn handle_line(&self, line: &[u8]) -> Result<(), String> {
         // Record the contact with the manager. If this session has already ended or been replaced,
         // stop without handling the message.
         if !lock(&self.agent.managers).record_contact(self.serial, clock::mono()) {
@@ -315,7 +311,7 @@ impl Session {
     /// After a power cut, hundreds of deleted runs can reappear on disk, and comparing each one
     /// takes several requests. Listing every run in every request would occupy a slow link for
     /// minutes.
-    pub(crate) fn omit_compared_runs(&self, status: &mut Status) {
+    pub fn omit_compared_runs(&self, status: &mut Status) {
         let SessionState { searches, sent, .. } = &*lock(&self.shared);
         let is_long = status.epochs.len() > FULL_LIST_MAX;
         let Some(current) = status.epochs.last().filter(|_| is_long && !searches.is_empty()) else {
@@ -333,7 +329,7 @@ impl Session {
     }
 
     /// Returns the epoch with which new records are labelled when they are sent to this manager.
-    pub(crate) fn epoch(&self) -> Epoch {
+    pub fn epoch(&self) -> Epoch {
         let current = self.agent.parts(self.serial).pop();
         current.map_or(self.agent.recorder.spool.epoch, |part| part.range.epoch)
     }
@@ -428,14 +424,14 @@ impl Session {
     }
 
     /// Returns whether the session has ended or been replaced.
-    pub(crate) fn has_ended(&self) -> bool {
+    pub fn has_ended(&self) -> bool {
         lock(&self.shared).ended || !lock(&self.agent.managers).is_current(self.serial)
     }
 }
 
 impl Agent {
     /// Returns the identity that this agent presents in a handshake.
-    pub(crate) fn me(&self) -> LocalEndpoint<'_> {
+    pub fn me(&self) -> LocalEndpoint<'_> {
         LocalEndpoint {
             identity: &self.identity,
             role: Role::Agent,
@@ -464,7 +460,7 @@ impl Agent {
     /// Returns the agent runs for which the manager of session `serial` may be missing records. The
     /// list is oldest first, and always ends with the current run. The returned flag is `true` if
     /// the list was truncated to fit in a keepalive.
-    pub(crate) fn missing_runs(&self, serial: u64) -> (Vec<EpochRange>, bool) {
+    pub fn missing_runs(&self, serial: u64) -> (Vec<EpochRange>, bool) {
         let mut runs = self.parts(serial);
         let current = runs.pop().map(|run| run.range);
         let managers = lock(&self.managers);
@@ -476,7 +472,7 @@ impl Agent {
     }
 
     /// Builds the status that is sent with each keepalive.
-    pub(crate) fn status(&self, serial: u64) -> Status {
+    pub fn status(&self, serial: u64) -> Status {
         let spool = &self.recorder.spool;
         let (epochs, more) = self.missing_runs(serial);
         let mut forks = lock(&self.managers).forks(serial).to_vec();
@@ -536,7 +532,7 @@ impl Agent {
     /// Applies `update` to the state of the known managers. Then, in the agent run that `epoch`
     /// belongs to and in those whose deletion was postponed, deletes the records that every manager
     /// has acknowledged.
-    pub(crate) fn update_progress(&self, epoch: Epoch, update: impl FnOnce(&mut KnownManagers)) {
+    pub fn update_progress(&self, epoch: Epoch, update: impl FnOnce(&mut KnownManagers)) {
         let mut managers = lock(&self.managers);
         update(&mut managers);
         let (run, _) = managers.origin_of(epoch);

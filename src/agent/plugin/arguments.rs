@@ -44,7 +44,7 @@ pub const PROGRAM: Program = Program {
     more: "exit codes:\n  0  ok\n  1  warning\n  2  critical\n  3  unknown: invalid arguments, unsupported TLS, --help or --version\n\n\
            When run through a link named check_tcp, it acts as that plugin. The same goes for check_ftp, check_pop, check_smtp, \
            check_imap, check_simap, check_spop, check_ssmtp, check_nntp, check_nntps, check_jabber and check_clamd.",
-    free_max: 0,
+    positionals_max: 0,
 };
 
 /// Options that are accepted but not shown in the help: the short forms of `--help` and

@@ -90,7 +90,7 @@ impl Prober {
     }
 
     /// Does the same for the name of the manager at `address`.
-    pub(crate) fn recall_manager(&self, address: &HostPort) {
+    pub fn recall_manager(&self, address: &HostPort) {
         if let Some(ip) = lock(&self.pool).path.manager_address(address.port) {
             self.resolver.remember(address, ip);
         }

@@ -13,7 +13,7 @@ use crate::sys::clock;
 impl Prober {
     /// Passes a job's check-in to the heartbeat with this secret, and saves the heartbeat's state.
     /// Returns whether such a heartbeat exists.
-    pub(crate) fn receive_heartbeat(&self, secret: &str, call: CheckIn) -> bool {
+    pub fn receive_heartbeat(&self, secret: &str, call: CheckIn) -> bool {
         let hash = SecretHash::of(secret);
         let Some(receipt) = self.heartbeats.receive(hash, call) else {
             return false;
@@ -64,7 +64,7 @@ impl Prober {
 #[cfg(test)]
 impl Prober {
     /// Polls a heartbeat as a worker thread does, and returns the result.
-    pub(crate) fn poll_heartbeat(&self, job: &Job) -> crate::model::Sample {
+    pub fn poll_heartbeat(&self, job: &Job) -> crate::model::Sample {
         let request = crate::probe::ProbeRequest {
             resolver: &self.resolver,
             reach: &self.reach,

@@ -49,18 +49,18 @@ impl PoolState {
 }
 
 impl Prober {
-    pub(crate) fn configure_line(&self, settings: LineSettings) {
+    pub fn configure_line(&self, settings: LineSettings) {
         self.update_path(|path, now| path.configure_line(settings, now));
     }
 
     /// Stops relying on a manager to settle doubts, until the one that has just connected says that it
     /// does. It may have been rolled back to a release that doesn't.
-    pub(crate) fn await_line_settings(&self) {
+    pub fn await_line_settings(&self) {
         let settings = self.path_summary().settings;
         self.configure_line(LineSettings { settles_doubts: false, ..settings });
     }
 
-    pub(crate) fn line_status(&self) -> LineStatus {
+    pub fn line_status(&self) -> LineStatus {
         let pool = lock(&self.pool);
         let summary = pool.path.summary();
         LineStatus {

@@ -264,7 +264,7 @@ impl Prober {
     }
 
     /// Records the intervals of slowed targets again, for a manager that may have missed them.
-    pub(crate) fn repeat_slowed_intervals(&self) {
+    pub fn repeat_slowed_intervals(&self) {
         lock(&self.pool).schedule.repeat_slowed_intervals();
     }
 
@@ -463,7 +463,7 @@ impl Prober {
                 pool.unresolved.remove(&job.target.name);
             }
             record_connect_outcome(&mut pool, job, &mut sample, now);
-            pool.schedule.finish_with(job, Outcome::of(&sample), now);
+            pool.schedule.finish(job, Outcome::of(&sample), now);
             if !self.heartbeats.is_provisional(&job.target) {
                 self.record_or_defer(&mut pool, job, sample, now);
             }
@@ -478,7 +478,7 @@ impl Prober {
     ///
     /// Probes retry their own lookups too, but that is too slow for a rarely probed target. It
     /// would take minutes to notice that its lookups keep failing, or that they work again.
-    pub(crate) fn recheck_names(&self) {
+    pub fn recheck_names(&self) {
         let mut pool = lock(&self.pool);
         for (target, address) in std::mem::take(&mut pool.unconfirmed) {
             self.resolver.retry_failed_lookup(&address);

@@ -41,7 +41,7 @@ impl Prober {
 
     /// Runs the network monitor's timers, and returns the router pings that are due. The outcome of
     /// each must be passed to [`Prober::handle_ping`].
-    pub(crate) fn advance_path(&self) -> Vec<HopPing> {
+    pub fn advance_path(&self) -> Vec<HopPing> {
         let mut pool = lock(&self.pool);
         let now = clock::mono();
         pool.refresh_own_addresses(now);
@@ -67,7 +67,7 @@ impl Prober {
         }
     }
 
-    pub(crate) fn handle_ping(&self, ping: &HopPing, reply: HopReply) {
+    pub fn handle_ping(&self, ping: &HopPing, reply: HopReply) {
         self.update_path(|path, now| path.record_ping(ping, reply, now));
         // Wake the network monitoring thread, because the route to the internet may have changed.
         self.path_wake.notify();

@@ -13,7 +13,7 @@ use crate::sys::clock::simulated;
 /// Keeps the embedded agent of a test from probing the made-up addresses in the test's fleet. Such
 /// a probe never has a result.
 #[derive(Default)]
-pub(crate) struct Confinement(AtomicBool);
+pub struct Confinement(AtomicBool);
 
 impl Confinement {
     pub fn confine_to_loopback(&self) {

@@ -241,14 +241,14 @@ impl Prober {
 
     /// Records an exchange with a manager or a remote agent as evidence of whether this agent's
     /// network works.
-    pub(crate) fn record_contact(&self, ip: IpAddr, contact: Contact) {
+    pub fn record_contact(&self, ip: IpAddr, contact: Contact) {
         self.update_path(|path, now| path.record_contact(ip, contact, now));
     }
 
     /// Retracts the agent's guess that its internet connection is down, which was based only on
     /// several hosts not responding. A manager requests this when other agents can't reach the same
     /// targets either, which suggests that the targets are at fault.
-    pub(crate) fn overrule_guess(&self) {
+    pub fn overrule_guess(&self) {
         self.update_path(PathMonitor::overrule_guess);
     }
 
@@ -265,16 +265,16 @@ impl Prober {
 
     /// Returns the state of the LAN and the internet connection, in the form that is sent to
     /// managers.
-    pub(crate) fn path_state(&self) -> PathState {
+    pub fn path_state(&self) -> PathState {
         let pool = lock(&self.pool);
         path_state(pool.path.summary().findings, &pool.route, self.path_clock)
     }
 
-    pub(crate) fn is_cut_off_from_managers(&self) -> bool {
+    pub fn is_cut_off_from_managers(&self) -> bool {
         lock(&self.pool).path.is_cut_off_from_managers()
     }
 
-    pub(crate) fn path_summary(&self) -> PathSummary {
+    pub fn path_summary(&self) -> PathSummary {
         lock(&self.pool).path.summary()
     }
 }

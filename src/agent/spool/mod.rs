@@ -65,7 +65,7 @@ pub struct SpoolOptions {
     pub flush: Duration,
     /// Maximum delay between creating a routine result and sending it to another host, once it is
     /// written.
-    pub(crate) send_within: Duration,
+    pub send_within: Duration,
     /// Maximum delay between writing a successful probe result and syncing it to disk. Urgent
     /// records are synced sooner.
     pub sync_plain_every: Duration,
@@ -171,7 +171,7 @@ impl Spool {
     }
 
     /// Like [`Spool::push`], for a routine record, which need not be sent before `patience` is over.
-    pub(crate) fn push_within(&self, at: Wall, body: &Body, patience: Duration) -> u64 {
+    pub fn push_within(&self, at: Wall, body: &Body, patience: Duration) -> u64 {
         let now = clock::mono();
         let write_by = now.after(patience.max(FLUSH_DEFAULT).min(self.options.flush));
         let send_by = now.after(patience.min(self.options.send_within));
@@ -183,13 +183,13 @@ impl Spool {
     }
 
     /// Has all records so far written within [`FLUSH_DEFAULT`] and then sent, even routine ones.
-    pub(crate) fn expedite(&self) {
+    pub fn expedite(&self) {
         lock(&self.queue).expedite(clock::mono().after(FLUSH_DEFAULT));
         self.wake_writer.notify_one();
     }
 
     /// Returns until when the current run's records after `sent` may wait to be sent to another host.
-    pub(crate) fn send_by(&self, sent: u64) -> Option<Mono> {
+    pub fn send_by(&self, sent: u64) -> Option<Mono> {
         lock(&self.queue).send_by(sent)
     }
 
@@ -299,7 +299,7 @@ impl Spool {
 
     /// Returns whether the records of `epoch` that are set as in flight may be sent, because the disk
     /// has that information or can't take it. Otherwise, the notifier signals the end of the save.
-    pub(crate) fn may_send(&self, epoch: Epoch) -> bool {
+    pub fn may_send(&self, epoch: Epoch) -> bool {
         self.disk_error().is_some() || lock(&self.runs).may_send(epoch, clock::mono())
     }
 
@@ -321,7 +321,7 @@ impl Spool {
     }
 
     /// Returns the runs that [`Spool::delete_through`] had to keep, and can now delete.
-    pub(crate) fn take_deletable(&self) -> impl Iterator<Item = Epoch> + use<> {
+    pub fn take_deletable(&self) -> impl Iterator<Item = Epoch> + use<> {
         lock(&self.runs).take_deletable().into_iter()
     }
 

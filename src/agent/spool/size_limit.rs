@@ -19,12 +19,11 @@ use super::queue::{QUEUE_MAX, with_leading_gap};
 use super::{InFlight, Spool, lock};
 use crate::base::error::{Error, Result};
 use crate::model::Mono;
-use crate::sys::clock;
 use crate::sys::files::{self, disk};
 use crate::sys::journal::{
     EpochIndex, Index, Segment, SegmentHeader, Totals, compact, read_header, shrink, summary,
 };
-use crate::sys::log;
+use crate::sys::{clock, log};
 
 /// The desired number of segment files in a full spool. The actual number may differ, because
 /// segments have a minimum and a maximum size. A few large segments compact better than many small
@@ -105,7 +104,7 @@ pub(super) fn recover(data: &Path, index: &Index) -> bool {
 /// do.
 fn base_of_unique_records(path: &Path, index: &Index) -> Option<SegmentHeader> {
     let base = read_header(path).ok()?;
-    let end = Segment { path: path.to_path_buf(), base, last: 0, bytes: 0 }.end().ok()?;
+    let end = Segment { path: path.to_path_buf(), header: base, last: 0, bytes: 0 }.end().ok()?;
     let last_stored = index.epoch(base.epoch).map_or(0, EpochIndex::last);
     (end.last > last_stored).then_some(base)
 }
@@ -247,9 +246,9 @@ impl Spool {
     /// Between the append and the deletion, both files cover the same records. Readers skip the
     /// duplicates.
     fn merge_summary(&self, segment: &Segment, text: &str) -> Result<bool> {
-        let SegmentHeader { epoch, last, .. } = segment.base;
+        let SegmentHeader { epoch, last, .. } = segment.header;
         let before = lock(&self.index).locate(epoch, last).cloned();
-        let Some(before) = before.filter(|b| b.base.thinned && b.last == last) else {
+        let Some(before) = before.filter(|b| b.header.thinned && b.last == last) else {
             return Ok(false);
         };
         let mut joined = files::read_bounded(&before.path, MERGED_BYTES_MAX)?;
@@ -271,7 +270,7 @@ impl Spool {
         match index.oldest_uncompacted(Some(self.epoch)).cloned() {
             None => self.drop_oldest(&mut index),
             // Don't compact a segment that is not fully durable; wait for the next sync.
-            Some(current) if current.base.epoch == self.epoch && current.last > durable => {
+            Some(current) if current.header.epoch == self.epoch && current.last > durable => {
                 Ok(false)
             }
             Some(segment) => {
@@ -290,8 +289,8 @@ impl Spool {
     /// Drops the oldest segment, and returns whether there was one to drop.
     fn drop_oldest(&self, index: &mut Index) -> Result<bool> {
         let Some(dropped) = index.drop_oldest(self.epoch)? else { return Ok(false) };
-        let count = dropped.last - dropped.base.last;
-        let run = dropped.base.epoch;
+        let count = dropped.last - dropped.header.last;
+        let run = dropped.header.epoch;
         if count > 0 && index.epoch(run).is_none() {
             log::line(format_args!(
                 "spool: no space for run {run}: its last {count} records are dropped too"
@@ -308,7 +307,7 @@ impl Spool {
     /// segments there.
     fn summarise(&self, segment: &Segment, edges: Vec<InFlight>) -> Result<()> {
         let mut boundaries = edges;
-        boundaries.extend(lock(&self.runs).in_flight(segment.base.epoch));
+        boundaries.extend(lock(&self.runs).in_flight(segment.header.epoch));
         // Pass 0 for `singles`, so that a target's successful probes stay in one summary entry even
         // if an isolated failure lies between them. This saves space, but loses the exact time at
         // which the target recovered.

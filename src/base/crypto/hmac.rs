@@ -40,7 +40,7 @@ pub fn hkdf_expand(hash: Hash, prk: &[u8], info: &[u8], out: &mut [u8]) {
 }
 
 /// Returns the first `N` bytes of [`hkdf_expand`] with SHA-256.
-pub(crate) fn hkdf_sha256<const N: usize>(prk: &[u8], info: &[u8]) -> [u8; N] {
+pub fn hkdf_sha256<const N: usize>(prk: &[u8], info: &[u8]) -> [u8; N] {
     let mut out = [0; N];
     hkdf_expand(Hash::Sha256, prk, info, &mut out);
     out

@@ -29,10 +29,10 @@ pub use aead::{open, seal};
 pub use base64::{base64_decode, base64_encode, base64_string};
 pub use curve::{P256, P384};
 pub use gcm::{gcm_open, gcm_seal};
-pub(crate) use hmac::hkdf_sha256;
+pub use hmac::hkdf_sha256;
 pub use hmac::{constant_time_eq, hkdf_expand, hmac, hmac_sha256};
 pub use sha2::{Hash, sha256};
-pub(crate) use signature::strip_leading_zeros;
+pub use signature::strip_leading_zeros;
 pub use signature::{PublicKey, Scheme};
 pub use x25519::{x25519_public, x25519_shared};
 

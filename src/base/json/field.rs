@@ -100,14 +100,6 @@ impl Object<'_> {
         self
     }
 
-    /// Copies all fields of `object` into the object being written. `object` must serialize as a
-    /// non-empty JSON object.
-    pub fn flatten(&mut self, object: &impl Field) -> &mut Self {
-        let json = object.json();
-        self.next().push_str(&json[1..json.len() - 1]);
-        self
-    }
-
     /// Writes a field, with `null` for `None`.
     pub fn or_null(&mut self, key: &str, value: Option<impl Field>) -> &mut Self {
         match value {

@@ -24,15 +24,15 @@ use crate::base::text::display_as;
 pub(crate) use field::text_fields;
 pub use field::{Field, at_most, document, read_from_str, read_member};
 pub use reader::Kind;
-pub(crate) use reader::Reader;
+pub use reader::Reader;
 pub(crate) use table::{
     Members, column_key, has_key, has_value, object_fields, read_column, tagged_fields,
     write_column,
 };
-pub(crate) use value::parse_object;
+pub use value::parse_object;
 pub use value::{Member, Value, brief_text, parse};
 pub use writer::{Object, array, object, quote, string};
-pub(crate) use writer::{expand_exponent, object_text};
+pub use writer::{expand_exponent, object_text};
 
 /// Maximum nesting depth of arrays and objects.
 pub const DEPTH_MAX: usize = 32;
@@ -54,7 +54,7 @@ impl SyntaxError {
 
     /// Returns whether the document is nested deeper than [`DEPTH_MAX`], and so may still be valid
     /// JSON. A field for this would break the struct literals in other programs.
-    pub(crate) fn is_too_deep(&self) -> bool {
+    pub fn is_too_deep(&self) -> bool {
         self.text.starts_with(TOO_DEEP)
     }
 }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use super::{Kind, Member, Object};
 
 /// A type that is serialized as members of an object, which may have other members too.
-pub(crate) trait Members: Sized {
+pub trait Members: Sized {
     fn read_members(members: &[Member<'_>]) -> Result<Self, String>;
 
     fn write_members(&self, o: &mut Object<'_>);
@@ -166,12 +166,12 @@ macro_rules! column_key {
 pub(crate) use {column_key, object_fields, read_column, tagged_fields, write_column};
 
 /// Returns the condition that an object has `key`.
-pub(crate) fn has_key(key: &str) -> impl Fn(&[Member<'_>]) -> bool {
+pub fn has_key(key: &str) -> impl Fn(&[Member<'_>]) -> bool {
     move |members| members.iter().any(|member| member.key == key)
 }
 
 /// Returns the condition that an object has `key`, with a value other than `null`.
-pub(crate) fn has_value(key: &str) -> impl Fn(&[Member<'_>]) -> bool {
+pub fn has_value(key: &str) -> impl Fn(&[Member<'_>]) -> bool {
     move |members| {
         let member = members.iter().rfind(|member| member.key == key);
         member.is_some_and(|member| member.value.kind() != Kind::Null)

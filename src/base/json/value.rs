@@ -45,7 +45,7 @@ pub fn parse(text: &[u8]) -> Result<Value<'_>, SyntaxError> {
 
 /// Validates a document that must be an object, and returns its members. This reads the text once,
 /// whereas [`parse`] followed by [`Value::object`] reads it twice.
-pub(crate) fn parse_object(text: &[u8]) -> Result<Vec<Member<'_>>, SyntaxError> {
+pub fn parse_object(text: &[u8]) -> Result<Vec<Member<'_>>, SyntaxError> {
     let mut reader = Reader::new(as_utf8(text)?, 0);
     let mut members = Vec::new();
     reader.object(|reader, key, at| {
@@ -131,7 +131,7 @@ impl<'a> Value<'a> {
     }
 
     /// Returns the number of items of an array, without collecting them.
-    pub(crate) fn item_count(self) -> usize {
+    pub fn item_count(self) -> usize {
         let mut count = 0;
         self.each_item(|_| count += 1);
         count

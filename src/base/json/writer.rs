@@ -23,7 +23,7 @@ pub fn object(out: &mut String, fill: impl FnOnce(&mut Object<'_>)) {
 }
 
 /// Returns the JSON text of the object whose members `fill` writes.
-pub(crate) fn object_text(fill: impl FnOnce(&mut Object<'_>)) -> String {
+pub fn object_text(fill: impl FnOnce(&mut Object<'_>)) -> String {
     let mut out = String::new();
     object(&mut out, fill);
     out
@@ -87,7 +87,7 @@ fn push_char(out: &mut String, char: char) {
 ///
 /// This function only moves the decimal point, because std's float parser would add 20 KB to the
 /// program.
-pub(crate) fn expand_exponent(number: &str) -> String {
+pub fn expand_exponent(number: &str) -> String {
     let Some((mantissa, exponent)) = number.split_once('e') else {
         return number.to_string();
     };
@@ -149,7 +149,7 @@ impl Object<'_> {
     }
 
     /// Like [`Object::raw`], for whole members. This saves a hot path from escaping their keys.
-    pub(crate) fn members(&mut self, json: std::fmt::Arguments<'_>) {
+    pub fn members(&mut self, json: std::fmt::Arguments<'_>) {
         push_fmt(self.next(), json);
     }
 

@@ -31,7 +31,7 @@ const COMMAND_BYTES_MAX: usize = 8;
 
 /// How likely it is that something is secret, in ascending order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub(crate) enum Secrecy {
+pub enum Secrecy {
     #[default]
     None,
     /// It is hidden on display and from the host's other users. It is harmless in most checks, so
@@ -45,7 +45,7 @@ pub(crate) enum Secrecy {
 
 /// Something that a probe or a delivery sends to a server.
 #[derive(Clone, Copy)]
-pub(crate) enum RequestPart<'a> {
+pub enum RequestPart<'a> {
     Login {
         user: &'a str,
         password: &'a str,
@@ -64,7 +64,7 @@ pub(crate) enum RequestPart<'a> {
 }
 
 impl RequestPart<'_> {
-    pub(crate) fn secrecy(self) -> Secrecy {
+    pub fn secrecy(self) -> Secrecy {
         match self {
             RequestPart::Login { .. } => Secrecy::Credential,
             RequestPart::Header { name, .. } if is_plain_header(name) => Secrecy::None,
@@ -83,7 +83,7 @@ impl RequestPart<'_> {
     }
 
     /// Adds the secrets in this part to `redactor`.
-    pub(crate) fn add_to(self, redactor: &mut Redactor) {
+    pub fn add_to(self, redactor: &mut Redactor) {
         match self {
             RequestPart::Login { user, password } => {
                 // HTTP and SMTP send a login in these base64 forms.
@@ -114,7 +114,7 @@ impl<'a> From<&'a Credentials> for RequestPart<'a> {
 }
 
 /// Returns a redactor for the answers to a request that consists of `parts`.
-pub(crate) fn redactor_for<'a>(parts: impl IntoIterator<Item = RequestPart<'a>>) -> Redactor {
+pub fn redactor_for<'a>(parts: impl IntoIterator<Item = RequestPart<'a>>) -> Redactor {
     let mut redactor = Redactor::default();
     for part in parts {
         part.add_to(&mut redactor);
@@ -123,7 +123,7 @@ pub(crate) fn redactor_for<'a>(parts: impl IntoIterator<Item = RequestPart<'a>>)
 }
 
 /// Returns whether a literal value of this header can't be secret.
-pub(crate) fn is_plain_header(name: &str) -> bool {
+pub fn is_plain_header(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     name == "accept" || name.starts_with("accept-") || PLAIN_HEADERS.contains(&name.as_str())
 }
@@ -172,7 +172,7 @@ fn without_label(text: &str) -> &str {
 }
 
 /// Returns the data of a `send` step for display.
-pub(crate) fn hide_sent(bytes: &[u8]) -> Vec<u8> {
+pub fn hide_sent(bytes: &[u8]) -> Vec<u8> {
     redactor_for([RequestPart::Send(bytes)]).redact_bytes(bytes)
 }
 

@@ -8,15 +8,15 @@ use super::template::{EXPLICIT_START, Part, expand_parts, has_variables, is_vari
 
 /// Text in which only `${env:NAME}` is expanded.
 #[derive(Clone, Copy)]
-pub(crate) struct FreeText<'a>(pub(crate) &'a str);
+pub struct FreeText<'a>(pub &'a str);
 
 impl<'a> FreeText<'a> {
-    pub(crate) fn has_variables(self) -> bool {
+    pub fn has_variables(self) -> bool {
         has_variables(&self.parts())
     }
 
     /// Returns whether the text has something that looks like a variable, but is sent as written.
-    pub(crate) fn has_unexpanded_reference(self) -> bool {
+    pub fn has_unexpanded_reference(self) -> bool {
         self.parts().iter().any(|part| matches!(part, Part::Literal(text) if has_reference(text)))
     }
 
@@ -25,7 +25,7 @@ impl<'a> FreeText<'a> {
     /// # Errors
     ///
     /// Fails if a variable is unset or empty.
-    pub(crate) fn expand(
+    pub fn expand(
         self,
         environment: Environment<'_>,
         insert: &mut dyn FnMut(&str, String) -> String,

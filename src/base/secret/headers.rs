@@ -4,33 +4,33 @@ use super::{Environment, Secret, Template, Written};
 use crate::base::text::http::{is_header_value, is_token};
 
 /// Maximum number of custom headers in one request.
-pub(crate) const HEADERS_MAX: usize = 32;
+pub const HEADERS_MAX: usize = 32;
 const NAME_BYTES_MAX: usize = 128;
 /// Maximum length of a header value. Common servers reject longer header lines.
 const VALUE_BYTES_MAX: usize = 8192;
 
 /// An HTTP header as written in the configuration, before environment variables are expanded.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct HeaderTemplate {
-    pub(crate) name: String,
-    pub(crate) value: Template,
+pub struct HeaderTemplate {
+    pub name: String,
+    pub value: Template,
 }
 
 /// A valid header that is ready to be sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct SecretHeader {
-    pub(crate) name: String,
-    pub(crate) value: Secret,
+pub struct SecretHeader {
+    pub name: String,
+    pub value: Secret,
 }
 
 impl HeaderTemplate {
     /// Validates a header's name and value. The error message includes neither of them.
-    pub(crate) fn new(name: &str, value: &str) -> Result<HeaderTemplate, String> {
+    pub fn new(name: &str, value: &str) -> Result<HeaderTemplate, String> {
         check_header(name, value)?;
         Ok(HeaderTemplate { name: name.to_string(), value: value.parse()? })
     }
 
-    pub(crate) fn written(&self) -> Written<'_> {
+    pub fn written(&self) -> Written<'_> {
         Written::Header { name: &self.name, value: self.value.source() }
     }
 
@@ -39,7 +39,7 @@ impl HeaderTemplate {
     /// # Errors
     ///
     /// Fails if a variable is missing or makes the value invalid. The message names the variable.
-    pub(crate) fn expand(&self, environment: Environment<'_>) -> Result<SecretHeader, String> {
+    pub fn expand(&self, environment: Environment<'_>) -> Result<SecretHeader, String> {
         let value = self.value.expand(environment)?;
         SecretHeader::new(&self.name, value.expose())
             .map_err(|expected| format!("{} in {}: {expected}", self.value.redacted(), self.name))
@@ -48,7 +48,7 @@ impl HeaderTemplate {
 
 impl SecretHeader {
     /// Validates a header's name and value. The error message includes neither of them.
-    pub(crate) fn new(name: &str, value: &str) -> Result<SecretHeader, String> {
+    pub fn new(name: &str, value: &str) -> Result<SecretHeader, String> {
         check_header(name, value)?;
         Ok(SecretHeader { name: name.to_string(), value: Secret::new(value) })
     }

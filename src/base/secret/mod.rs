@@ -16,26 +16,26 @@ mod written;
 
 use std::fmt;
 
-pub(crate) use credentials::{Credentials, split_login, split_user_info};
-pub(crate) use definition::{RequestPart, Secrecy, hide_sent, is_plain_header, redactor_for};
-pub(crate) use free_text::FreeText;
-pub(crate) use headers::{HEADERS_MAX, HeaderTemplate, SecretHeader};
-pub(crate) use template::{Environment, Template};
-pub(crate) use written::{Written, export_secrets};
+pub use credentials::{Credentials, split_login, split_user_info};
+pub use definition::{RequestPart, Secrecy, hide_sent, is_plain_header, redactor_for};
+pub use free_text::FreeText;
+pub use headers::{HEADERS_MAX, HeaderTemplate, SecretHeader};
+pub use template::{Environment, Template};
+pub use written::{Written, export_secrets};
 
-pub(crate) use crate::base::text::redact::{HIDDEN, Redactor};
+pub use crate::base::text::redact::{HIDDEN, Redactor};
 
 /// Sensitive text, which may be sent to its intended peer but must never be displayed.
 #[derive(Clone, PartialEq, Eq, Default)]
-pub(crate) struct Secret(String);
+pub struct Secret(String);
 
 impl Secret {
-    pub(crate) fn new(text: impl Into<String>) -> Secret {
+    pub fn new(text: impl Into<String>) -> Secret {
         Secret(text.into())
     }
 
     /// Returns the text. The caller must keep it out of all messages.
-    pub(crate) fn expose(&self) -> &str {
+    pub fn expose(&self) -> &str {
         &self.0
     }
 }

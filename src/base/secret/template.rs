@@ -11,14 +11,14 @@ pub(super) const EXPLICIT_START: &str = "${env:";
 
 /// A function that looks up an environment variable. Outside tests, it is
 /// `sys::environment::variable`.
-pub(crate) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
+pub type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// A configuration value that may be secret and may refer to environment variables.
 ///
 /// `${NAME}` and `${env:NAME}` stand for an environment variable, and `$${` for a literal `${`. Any
 /// other `$` has no special meaning.
 #[derive(Clone, PartialEq, Eq, Default)]
-pub(crate) struct Template(String);
+pub struct Template(String);
 
 impl FromStr for Template {
     type Err = String;
@@ -38,18 +38,18 @@ impl FromStr for Template {
 impl Template {
     /// Returns the text as it was written, for saving the configuration. It may contain a literal
     /// secret, so it must not be displayed.
-    pub(crate) fn source(&self) -> &str {
+    pub fn source(&self) -> &str {
         &self.0
     }
 
     /// Returns whether the text refers to any environment variable.
-    pub(crate) fn has_variables(&self) -> bool {
+    pub fn has_variables(&self) -> bool {
         has_variables(&self.parts())
     }
 
     /// Returns a form that is safe to display. It contains only the `${NAME}` variable references,
     /// or is `***` if there are none.
-    pub(crate) fn redacted(&self) -> String {
+    pub fn redacted(&self) -> String {
         describe_variables(&self.parts())
     }
 
@@ -59,13 +59,13 @@ impl Template {
     ///
     /// Fails if a variable is unset or empty. Container tools turn unset variables into empty ones,
     /// and an empty token is never what the user meant.
-    pub(crate) fn expand(&self, environment: Environment<'_>) -> Result<Secret, String> {
+    pub fn expand(&self, environment: Environment<'_>) -> Result<Secret, String> {
         expand_text(&self.0, environment, str::to_string).map(Secret)
     }
 
     /// Expands a URL. Values between `://` and `@` are percent-encoded, so that a password from the
     /// environment can contain any character.
-    pub(crate) fn expand_url(&self, environment: Environment<'_>) -> Result<Secret, String> {
+    pub fn expand_url(&self, environment: Environment<'_>) -> Result<Secret, String> {
         let Some(url) = split_user_info(&self.0) else {
             return self.expand(environment);
         };

@@ -19,7 +19,7 @@ const WRITE_PARAMETERS: [&str; 6] = ["db", "rp", "org", "orgID", "bucket", "prec
 
 /// A value of a configuration that may contain a secret.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Written<'a> {
+pub enum Written<'a> {
     /// A password, or a user name that has none and may therefore be a token.
     Password(&'a str),
     /// A user name beside a password. Some services take a token here, and ignore the password.
@@ -47,7 +47,7 @@ pub(crate) enum Written<'a> {
 
 impl<'a> Written<'a> {
     /// Returns the secrecy of what the file itself spells out.
-    pub(crate) fn secrecy_in_file(self) -> Secrecy {
+    pub fn secrecy_in_file(self) -> Secrecy {
         let parts = self.parts();
         match self {
             Written::Path(path) => RequestPart::Path(path).secrecy(),
@@ -72,13 +72,13 @@ impl<'a> Written<'a> {
     }
 
     /// Returns the secrecy of what an agent gets, which includes the values of variables.
-    pub(crate) fn secrecy_expanded(self) -> Secrecy {
+    pub fn secrecy_expanded(self) -> Secrecy {
         let variables = if has_variables(&self.parts()) { Secrecy::Secret } else { Secrecy::None };
         self.secrecy_in_file().max(variables)
     }
 
     /// Returns the value for display.
-    pub(crate) fn shown(self) -> String {
+    pub fn shown(self) -> String {
         match self {
             Written::Send(bytes) => String::from_utf8_lossy(&hide_sent(bytes)).into_owned(),
             Written::Path(path) => hide_query_values(path),
@@ -120,7 +120,7 @@ impl<'a> Written<'a> {
 /// Returns `target`, the path and query of an export, without the parts that can't be secret.
 ///
 /// A part that the `written` URL doesn't spell out comes from a variable, and is kept.
-pub(crate) fn export_secrets(target: &str, written: &str) -> String {
+pub fn export_secrets(target: &str, written: &str) -> String {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let path = if WRITE_PATHS.contains(&path) && written.contains(path) { "" } else { path };
     let parameters =

@@ -78,7 +78,7 @@ pub fn normalize_json(bytes: &[u8]) -> Cow<'_, [u8]> {
 
 /// Like [`normalize_json`], but also replaces the comma after the last item of a list or an object
 /// with a space.
-pub(crate) fn normalize_handwritten_json(bytes: &[u8]) -> Cow<'_, [u8]> {
+pub fn normalize_handwritten_json(bytes: &[u8]) -> Cow<'_, [u8]> {
     let mut text = normalize_json(bytes);
     let mut is_in_string = false;
     let mut is_escaped = false;
@@ -109,7 +109,7 @@ pub fn single_value(bytes: &[u8]) -> String {
 }
 
 /// Decodes `bytes` as UTF-8 if they are valid, and as Latin-1 otherwise.
-pub(crate) fn utf8_or_latin1(bytes: &[u8]) -> String {
+pub fn utf8_or_latin1(bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
         Ok(text) => text.to_string(),
         Err(_) => bytes.iter().copied().map(char::from).collect(),

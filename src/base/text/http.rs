@@ -1,12 +1,12 @@
 //! The characters that are allowed in the parts of an HTTP message (RFC 9110, section 5).
 
 /// Returns whether `text` is a valid method or header name.
-pub(crate) fn is_token(text: &[u8]) -> bool {
+pub fn is_token(text: &[u8]) -> bool {
     !text.is_empty()
         && text.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-_!#$%&'*+.^`|~".contains(byte))
 }
 
 /// Returns whether `text` is a valid header value, which excludes all control characters but tab.
-pub(crate) fn is_header_value(text: &[u8]) -> bool {
+pub fn is_header_value(text: &[u8]) -> bool {
     text.iter().all(|byte| *byte == b'\t' || !byte.is_ascii_control())
 }

@@ -5,15 +5,15 @@
 //! escapes the same characters in JSON's own syntax.
 
 pub mod encoding;
-pub(crate) mod hex;
-pub(crate) mod http;
-pub(crate) mod redact;
+pub mod hex;
+pub mod http;
+pub mod redact;
 mod sentences;
 pub mod table;
 
 use std::borrow::{Borrow, Cow};
 
-pub(crate) use sentences::wrap_sentences;
+pub use sentences::wrap_sentences;
 
 /// Maximum length in bytes of a word for which [`closest_match`] suggests a correction.
 const HINT_LEN_MAX: usize = 40;
@@ -87,7 +87,7 @@ pub fn width(text: &str) -> usize {
 
 /// Returns an upper bound of the columns that `text` takes. East Asian scripts and emoji take two
 /// columns per character.
-pub(crate) fn display_width(text: &str) -> usize {
+pub fn display_width(text: &str) -> usize {
     text.chars().map(|char| if char < '\u{2e80}' { 1 } else { 2 }).sum()
 }
 
@@ -102,7 +102,7 @@ pub fn fit(text: &str, columns: usize) -> String {
 
 /// Breaks a line at spaces so that it fits `columns`, indenting continuation lines by `indent`
 /// spaces. A longer word stays whole. Each resulting line ends with a newline.
-pub(crate) fn wrap(line: &str, columns: usize, indent: usize) -> String {
+pub fn wrap(line: &str, columns: usize, indent: usize) -> String {
     wrap_words(line.split_inclusive(' '), columns, indent)
 }
 
@@ -173,7 +173,7 @@ pub fn format_list<S: Borrow<str>>(names: &[S], max: usize) -> String {
 
 /// Keeps the first `max` lines, and replaces any others with one that `summary` makes from their
 /// number.
-pub(crate) fn limit_lines(lines: &mut Vec<String>, max: usize, summary: fn(usize) -> String) {
+pub fn limit_lines(lines: &mut Vec<String>, max: usize, summary: fn(usize) -> String) {
     if lines.len() > max {
         let omitted = lines.drain(max..).count();
         lines.push(summary(omitted));
@@ -181,7 +181,7 @@ pub(crate) fn limit_lines(lines: &mut Vec<String>, max: usize, summary: fn(usize
 }
 
 /// Returns `text` with its first letter in upper case.
-pub(crate) fn capitalise(text: &str) -> String {
+pub fn capitalise(text: &str) -> String {
     let mut chars = text.chars();
     chars.next().into_iter().flat_map(char::to_uppercase).chain(chars).collect()
 }

@@ -13,7 +13,7 @@ use std::ops::Range;
 use super::truncate;
 
 /// The text that is displayed in place of a secret.
-pub(crate) const HIDDEN: &str = "***";
+pub const HIDDEN: &str = "***";
 
 /// Minimum length of a secret that is removed. Shorter ones would match unrelated text.
 const SECRET_CHARS_MIN: usize = 4;
@@ -35,13 +35,13 @@ const SECRET_PREFIXES: [&str; 6] = ["Bearer ", "Basic ", "AUTH ", "LOGIN ", "PAS
 /// A set of secrets to remove from text. Case is ignored, and so is the escaping of URLs, JSON and
 /// HTML.
 #[derive(Default)]
-pub(crate) struct Redactor {
+pub struct Redactor {
     /// Each secret, folded as it was written and as it reads once its escapes are decoded.
     secrets: Vec<Vec<char>>,
 }
 
 impl Redactor {
-    pub(crate) fn add(&mut self, secret: &str) {
+    pub fn add(&mut self, secret: &str) {
         for read in READERS {
             let chars = Reading::of(secret, read).chars;
             if chars.len() >= SECRET_CHARS_MIN && self.secrets.last() != Some(&chars) {
@@ -53,12 +53,12 @@ impl Redactor {
     /// Replaces every secret in `text` with `***`.
     ///
     /// Call this before truncating or escaping the text, since both can hide a match.
-    pub(crate) fn redact(&self, text: &str) -> String {
+    pub fn redact(&self, text: &str) -> String {
         self.replace(text, HIDDEN)
     }
 
     /// Like [`Redactor::redact`], for text that may not be UTF-8. Invalid bytes are kept.
-    pub(crate) fn redact_bytes(&self, bytes: &[u8]) -> Vec<u8> {
+    pub fn redact_bytes(&self, bytes: &[u8]) -> Vec<u8> {
         let mut redacted = Vec::new();
         for chunk in bytes[..bytes.len().min(TEXT_BYTES_MAX)].utf8_chunks() {
             redacted.extend(self.redact(chunk.valid()).bytes());
@@ -68,7 +68,7 @@ impl Redactor {
     }
 
     /// Replaces every secret in `text` with `placeholder`. Adjacent secrets share a placeholder.
-    pub(crate) fn replace(&self, text: &str, placeholder: &str) -> String {
+    pub fn replace(&self, text: &str, placeholder: &str) -> String {
         let text = truncate(text, TEXT_BYTES_MAX);
         let is_secret = self.find_secret_bytes(text);
         let mut redacted = String::new();
@@ -191,7 +191,7 @@ fn parse_code_point(digits: &str, radix: u32) -> Option<char> {
 }
 
 /// Returns whether the name of a header, an option or a key suggests a password or token.
-pub(crate) fn is_secret_name(name: &str) -> bool {
+pub fn is_secret_name(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     SECRET_NAME_PARTS.iter().any(|part| name.contains(part))
 }
@@ -200,12 +200,12 @@ pub(crate) fn is_secret_name(name: &str) -> bool {
 ///
 /// It removes a URL's login, path and query, even if the scheme is missing or mistyped, the secret
 /// of a key or an invitation, and a value with a name such as `password`.
-pub(crate) fn redact_input(text: &str) -> String {
+pub fn redact_input(text: &str) -> String {
     cut_at_secret_value(redact_url(text), is_secret_name)
 }
 
 /// Like [`redact_input`], for prose, which may go on after a URL. The result is a single line.
-pub(crate) fn redact_message(text: &str) -> String {
+pub fn redact_message(text: &str) -> String {
     let mut words = Vec::new();
     for word in text.split_whitespace() {
         let is_url = word.contains("://") || word.contains('@');
@@ -242,7 +242,7 @@ fn cut_at_secret_value(text: String, is_label: fn(&str) -> bool) -> String {
 
 /// Returns whether free text, such as a command line, has a literal value that is marked as a secret
 /// by its name, by an option such as `-u`, or as the login of a URL.
-pub(crate) fn has_marked_secret(text: &str) -> bool {
+pub fn has_marked_secret(text: &str) -> bool {
     let words: Vec<&str> = text.split_whitespace().collect();
     let text = words.join(" ").replace(" :", ":");
     let is_literal = |value: &str| {

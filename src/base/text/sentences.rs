@@ -28,7 +28,7 @@ const INDENT: usize = 2;
 
 /// Wraps each line of `text` that is wider than `columns`, but keeps commands whole so that they can
 /// be pasted.
-pub(crate) fn wrap_sentences(text: &str, columns: usize) -> String {
+pub fn wrap_sentences(text: &str, columns: usize) -> String {
     let mut out = String::new();
     for mut rest in text.lines() {
         let mut words = Vec::new();

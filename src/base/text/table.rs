@@ -25,7 +25,7 @@ pub fn following_table<const N: usize>(titles: [&str; N], rows: Vec<[String; N]>
 /// While the table is too wide, the columns with the `optional` titles are left out, in that order.
 /// After that, a long name in the first column gets a line of its own, and text in the last column
 /// continues on further lines. No cell is truncated.
-pub(crate) fn fitted_table<const N: usize>(
+pub fn fitted_table<const N: usize>(
     titles: [&str; N],
     rows: Vec<[String; N]>,
     optional: &[&str],

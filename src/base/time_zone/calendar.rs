@@ -22,7 +22,7 @@ const MONTH_NAMES: [&str; 12] = [
 
 /// A day of the Gregorian calendar. It is displayed as `2026-12-01`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Date {
+pub struct Date {
     /// The number of days since 1970-01-01.
     pub(super) days: u64,
 }
@@ -76,7 +76,7 @@ impl fmt::Display for Date {
 
 /// A month of the Gregorian calendar. It is displayed as `2026-11`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Month {
+pub struct Month {
     first_day: Date,
 }
 

@@ -11,7 +11,7 @@ use crate::base::units::{Wall, format_utc};
 /// It is displayed as `2026-12-01 22:03:10 CET`, a format that commands also accept as input. The
 /// text needs no escaping.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct LocalTime<'z> {
+pub struct LocalTime<'z> {
     at: Wall,
     /// Seconds since 1970-01-01 00:00 on the local clock.
     local_s: u64,

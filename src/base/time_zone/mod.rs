@@ -18,10 +18,10 @@ use self::posix::Rule;
 use crate::base::text::display_as;
 use crate::base::units::Wall;
 
-pub(crate) use calendar::{Date, Month};
-pub(crate) use local_time::LocalTime;
+pub use calendar::{Date, Month};
+pub use local_time::LocalTime;
 
-pub(crate) use posix::number;
+pub use posix::number;
 
 const UTC: &str = "UTC";
 const EXPECTED: &str =
@@ -160,7 +160,7 @@ impl Zone {
     }
 
     /// Creates a zone called `name` from a POSIX `TZ` rule. Returns `None` if the rule is invalid.
-    pub(crate) fn from_named_rule(name: &str, rule: &str) -> Option<Zone> {
+    pub fn from_named_rule(name: &str, rule: &str) -> Option<Zone> {
         Some(Zone::with_rule(name, Rule::parse(rule)?))
     }
 
@@ -171,17 +171,17 @@ impl Zone {
     }
 
     /// Returns the zone's name, or its POSIX rule.
-    pub(crate) fn name(&self) -> &str {
+    pub fn name(&self) -> &str {
         &self.name
     }
 
     /// Returns whether the zone's file has yet to be loaded.
-    pub(crate) fn needs_file(&self) -> bool {
+    pub fn needs_file(&self) -> bool {
         self.rules.is_none()
     }
 
     /// Converts the instant `at` to local time in this zone.
-    pub(crate) fn local(&self, at: Wall) -> LocalTime<'_> {
+    pub fn local(&self, at: Wall) -> LocalTime<'_> {
         LocalTime::new(at, self.era_at((at.0 / 1000) as i64).offset)
     }
 
@@ -189,7 +189,7 @@ impl Zone {
     ///
     /// A local time that a transition skips therefore maps to the transition, and one that is
     /// repeated maps to its first occurrence.
-    pub(crate) fn to_utc(&self, local: Wall) -> Wall {
+    pub fn to_utc(&self, local: Wall) -> Wall {
         let local_s = (local.0 / 1000) as i64;
         let mut earliest_s = local_s;
         let mut era_end_s = i64::MAX;
@@ -204,7 +204,7 @@ impl Zone {
     }
 
     /// Returns the first transition that is later than `after`, but not later than `until`.
-    pub(crate) fn first_transition(&self, after: Wall, until: Wall) -> Option<Wall> {
+    pub fn first_transition(&self, after: Wall, until: Wall) -> Option<Wall> {
         let mut first = None;
         let mut era = self.era_at((until.0 / 1000) as i64);
         while era.from_s > (after.0 / 1000) as i64 {

@@ -27,7 +27,7 @@ impl Zone {
     ///
     /// Accepts a duration before `now` (`24h`, `1y`, `2 days ago`), a relative day (`yesterday`, `today
     /// 08:00`), or anything that [`Zone::parse_timestamp`] accepts.
-    pub(crate) fn parse_time(&self, text: &str, now: Wall) -> Result<Wall, String> {
+    pub fn parse_time(&self, text: &str, now: Wall) -> Result<Wall, String> {
         let text = text.trim();
         if let Some(ago) = parse_age(text.trim_end_matches("ago")) {
             return Ok(now.before(ago));
@@ -41,7 +41,7 @@ impl Zone {
 
     /// Returns a description of the formats that [`Zone::parse_timestamp`] accepts, for use in
     /// error messages.
-    pub(crate) fn describe_timestamp(&self) -> String {
+    pub fn describe_timestamp(&self) -> String {
         let example = if self.name() == UTC { "2026-12-01T22:00Z" } else { "2026-12-01 22:00" };
         format!("a time in {self} such as \"{example}\"")
     }
@@ -51,7 +51,7 @@ impl Zone {
     /// The time is local unless it ends in `Z`, `UTC` or an offset such as `+01:00`. It may also
     /// end in one of this zone's abbreviations, which disambiguates the hour that repeats when
     /// clocks go back.
-    pub(crate) fn parse_timestamp(&self, text: &str) -> Option<Wall> {
+    pub fn parse_timestamp(&self, text: &str) -> Option<Wall> {
         let time = text.get(DATE_LEN + 1..).unwrap_or_default();
         let Some(index) = time.find(|c: char| c.is_alphabetic() || c == '+' || c == '-') else {
             return Some(self.to_utc(parse_as_utc(text)?));

@@ -14,7 +14,7 @@ const TRANSITIONS_MAX: usize = 1000;
 
 impl Zone {
     /// Returns the zone's rules as text, or `None` if its file has not been loaded.
-    pub(crate) fn portable_rules(&self) -> Option<String> {
+    pub fn portable_rules(&self) -> Option<String> {
         let rules = self.rules.as_ref()?;
         let mut transitions = vec![(0, self.era_at(SINCE_S).offset)];
         let later = rules.transitions.iter().filter(|(from_s, _)| *from_s > SINCE_S);
@@ -43,7 +43,7 @@ impl Zone {
 
     /// Creates the zone `name` from the output of [`Zone::portable_rules`]. Returns `None` if the
     /// text is malformed.
-    pub(crate) fn from_portable_rules(name: &str, text: &str) -> Option<Zone> {
+    pub fn from_portable_rules(name: &str, text: &str) -> Option<Zone> {
         let Some((rule, listed)) = text.split_once(';') else {
             return Zone::from_named_rule(name, text);
         };

@@ -158,7 +158,7 @@ fn parse_transition(text: &str) -> Option<Transition> {
 }
 
 /// Parses an unsigned decimal number that lies within `range`.
-pub(crate) fn number<T: FromStr + PartialOrd>(digits: &str, range: RangeInclusive<T>) -> Option<T> {
+pub fn number<T: FromStr + PartialOrd>(digits: &str, range: RangeInclusive<T>) -> Option<T> {
     let is_number = digits.bytes().all(|b| b.is_ascii_digit());
     digits.parse().ok().filter(|number| is_number && range.contains(number))
 }

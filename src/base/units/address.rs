@@ -57,20 +57,20 @@ impl From<&str> for Host {
 impl Host {
     /// Returns the address and its zone ID (the interface name) if this is a scoped IPv6 address
     /// (RFC 4007).
-    pub(crate) fn zoned(&self) -> Option<(Ipv6Addr, &str)> {
+    pub fn zoned(&self) -> Option<(Ipv6Addr, &str)> {
         let Host::Name(name) = self else { return None };
         let (ip, zone) = name.split_once('%')?;
         Some((ip.parse().ok()?, zone))
     }
 
     /// Returns whether this is an IPv6 address, which needs brackets before a port and in a URL.
-    pub(crate) fn is_ipv6(&self) -> bool {
+    pub fn is_ipv6(&self) -> bool {
         matches!(self, Host::Ip(IpAddr::V6(_))) || self.zoned().is_some()
     }
 
     /// Parses an IPv6 address without brackets. A link-local address may have a zone ID, as in
     /// `fe80::7%eth0`.
-    pub(crate) fn parse_ipv6(text: &str) -> Option<Host> {
+    pub fn parse_ipv6(text: &str) -> Option<Host> {
         let Some((ip, zone)) = text.split_once('%') else {
             return text.parse::<Ipv6Addr>().ok().map(|ip| Host::Ip(ip.into()));
         };
@@ -96,7 +96,7 @@ impl fmt::Display for Host {
 impl HostPort {
     /// Returns the socket address if the host is an IP address and so needs no DNS lookup. Any IPv6
     /// zone is dropped.
-    pub fn literal(&self) -> Option<SocketAddr> {
+    pub(crate) fn literal(&self) -> Option<SocketAddr> {
         let ip = match self.host {
             Host::Ip(ip) => ip,
             Host::Name(_) => self.host.zoned()?.0.into(),
@@ -108,7 +108,7 @@ impl HostPort {
     /// (RFC 6761, section 6.3).
     ///
     /// A non-conforming resolver may still resolve such a name to another address.
-    pub fn is_loopback(&self) -> bool {
+    pub(crate) fn is_loopback(&self) -> bool {
         let name = match &self.host {
             Host::Ip(ip) => return ip.to_canonical().is_loopback(),
             Host::Name(name) => name.strip_suffix('.').unwrap_or(name),
@@ -130,7 +130,7 @@ words! {
 }
 
 impl Family {
-    pub fn includes(self, ip: IpAddr) -> bool {
+    pub(crate) fn includes(self, ip: IpAddr) -> bool {
         match self {
             Family::Any => true,
             Family::V4 => ip.is_ipv4(),
@@ -169,7 +169,7 @@ impl FromStr for HostPort {
 }
 
 /// Fails if `host` contains `${`, because a user may expect a variable to be expanded there.
-pub(crate) fn refuse_variable_in_host(host: &str) -> Result<(), String> {
+pub fn refuse_variable_in_host(host: &str) -> Result<(), String> {
     if host.contains("${") {
         return Err(
             "expected a host name without environment variables, which aren't expanded there"

@@ -35,7 +35,7 @@ impl AddressScope {
     }
 
     /// Returns whether `ip` is neither a loopback nor a private address.
-    pub(crate) fn is_public(ip: IpAddr) -> bool {
+    pub fn is_public(ip: IpAddr) -> bool {
         AddressScope::classify(ip, |_| false) == AddressScope::Public
     }
 }

@@ -25,21 +25,21 @@ text_fields!(Cidr);
 
 impl Cidr {
     /// Returns the network of the addresses that share the first `len` bits with `ip`.
-    pub(crate) fn new(ip: IpAddr, len: u8) -> Cidr {
+    pub fn new(ip: IpAddr, len: u8) -> Cidr {
         Cidr { network: masked(ip.to_canonical(), len), len }
     }
 
     /// Returns the typical subnet of an address: a /24 for IPv4, and a /64 for IPv6.
-    pub(crate) fn typical_subnet(ip: IpAddr) -> Cidr {
+    pub fn typical_subnet(ip: IpAddr) -> Cidr {
         Cidr::new(ip, if ip.to_canonical().is_ipv4() { 24 } else { 64 })
     }
 
     /// Returns the lowest address of the network.
-    pub(crate) fn address(&self) -> IpAddr {
+    pub fn address(&self) -> IpAddr {
         self.network
     }
 
-    pub(crate) fn is_ipv6(&self) -> bool {
+    pub fn is_ipv6(&self) -> bool {
         self.network.is_ipv6()
     }
 
@@ -88,7 +88,7 @@ pub struct AddressFilter {
 impl AddressFilter {
     /// Parses the values of `--allow` and `--deny`. An error names the option and the invalid
     /// value.
-    pub fn parse<'a>(
+    pub(crate) fn parse<'a>(
         allow: impl Iterator<Item = &'a str>,
         deny: impl Iterator<Item = &'a str>,
     ) -> Result<AddressFilter, String> {
@@ -101,7 +101,7 @@ impl AddressFilter {
     /// Returns the reason why connecting to `ip` is forbidden, or `None` if it is allowed.
     ///
     /// Deny rules take precedence. If there are any allow rules, the address must match one.
-    pub fn denial_reason(&self, ip: IpAddr) -> Option<String> {
+    pub(crate) fn denial_reason(&self, ip: IpAddr) -> Option<String> {
         let ip = ip.to_canonical();
         // Treat the unspecified address as loopback, because connecting to it reaches this host on
         // Linux (see ip(7)) and the BSDs.

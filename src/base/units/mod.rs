@@ -17,15 +17,17 @@ use std::time::Duration;
 use crate::base::json::{Field, Value};
 
 pub(crate) use address::refuse_variable_in_host;
-pub use address::{Family, Host, HostPort, is_host};
-pub use address_scope::AddressScope;
-pub use cidr::{AddressFilter, Cidr};
-pub use percent::percent_encode;
+pub use address::{Family, HostPort};
+pub(crate) use address::{Host, is_host};
+pub(crate) use address_scope::AddressScope;
+pub use cidr::AddressFilter;
+pub(crate) use cidr::Cidr;
+pub(crate) use percent::percent_encode;
 pub(crate) use percent::{
     encode_non_ascii, percent_decode, percent_decode_leniently, percent_decode_lossily,
 };
-pub use punycode::{HOST_LEN_MAX, host_to_ascii};
-pub use url::{HttpUrl, URL_LEN_MAX};
+pub(crate) use punycode::{HOST_LEN_MAX, host_to_ascii};
+pub(crate) use url::{HttpUrl, URL_LEN_MAX};
 pub(crate) use url_reference::JoinError;
 
 /// A wall-clock time, in milliseconds since the Unix epoch. It jumps when the host's clock is set.
@@ -35,7 +37,7 @@ pub struct Wall(pub u64);
 impl Wall {
     /// The latest valid time: the end of the year 9999, because timestamps have four-digit years. It can be
     /// stored and sent, so saved state uses it for "has no end".
-    pub const LAST: Wall = Wall(253_402_300_799_999);
+    pub(crate) const LAST: Wall = Wall(253_402_300_799_999);
     /// The end of a period of a timeline that has not ended. It is later than any valid time, and stays so when
     /// a duration is added. Ask `Span::is_ongoing` instead of comparing with either constant.
     pub(crate) const ONGOING: Wall = Wall(u64::MAX);
@@ -49,7 +51,7 @@ impl Wall {
     }
 
     /// Returns this time shifted by a signed number of milliseconds.
-    pub fn offset_by(self, by_ms: i64) -> Wall {
+    pub(crate) fn offset_by(self, by_ms: i64) -> Wall {
         Wall(self.0.saturating_add_signed(by_ms))
     }
 
@@ -81,7 +83,7 @@ impl Mono {
         Mono(self.0.saturating_add(micros(d)))
     }
 
-    pub(crate) fn before(self, d: Duration) -> Mono {
+    pub fn before(self, d: Duration) -> Mono {
         Mono(self.0.saturating_sub(micros(d)))
     }
 
@@ -91,12 +93,12 @@ impl Mono {
 }
 
 /// Converts a duration to whole milliseconds, saturating at `u64::MAX`.
-pub fn millis(d: Duration) -> u64 {
+pub(crate) fn millis(d: Duration) -> u64 {
     u64::try_from(d.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// Converts a duration to whole microseconds, saturating at `u64::MAX`.
-pub fn micros(d: Duration) -> u64 {
+pub(crate) fn micros(d: Duration) -> u64 {
     u64::try_from(d.as_micros()).unwrap_or(u64::MAX)
 }
 
@@ -120,7 +122,7 @@ const ZONE_STARTS: [char; 5] = ['Z', 'z', 'U', '+', '-'];
 ///
 /// The numbers must be integers. The units `d`, `h`, `m`, `s` and `ms` must appear in that order,
 /// each at most once.
-pub fn parse_duration(text: &str) -> Result<Duration, String> {
+pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     parse_duration_ms(text)
         .map(Duration::from_millis)
         .ok_or_else(|| "expected a duration such as \"10s\"".to_string())
@@ -155,7 +157,7 @@ fn split_number(text: &str) -> Option<(u64, &str)> {
 
 /// Parses a duration that may contain spaces and spelled-out units, such as `1 hour` or `90 min`,
 /// and weeks, as in `1w`.
-pub fn parse_human_duration(text: &str) -> Result<Duration, String> {
+pub(crate) fn parse_human_duration(text: &str) -> Result<Duration, String> {
     let mut short = text.replace(' ', "");
     for unit in ["week", "day", "hour", "minute", "min", "second", "sec"] {
         short = short.replace(&format!("{unit}s"), unit).replace(unit, &unit[..1]);
@@ -166,7 +168,7 @@ pub fn parse_human_duration(text: &str) -> Result<Duration, String> {
 }
 
 /// Parses a decimal number of seconds such as `0.2` or `2e-1`, truncated to microseconds.
-pub fn parse_seconds(text: &str) -> Option<Duration> {
+pub(crate) fn parse_seconds(text: &str) -> Option<Duration> {
     let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let number = number.strip_prefix('+').unwrap_or(number);
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
@@ -184,7 +186,7 @@ pub fn parse_seconds(text: &str) -> Option<Duration> {
 }
 
 /// Formats a duration for [`parse_duration`], truncated to milliseconds: `1h30m`, `1s500ms`, `0s`.
-pub fn format_duration(d: Duration) -> String {
+pub(crate) fn format_duration(d: Duration) -> String {
     let mut rest = millis(d);
     if rest == 0 {
         return "0s".to_string();
@@ -203,7 +205,7 @@ pub fn format_duration(d: Duration) -> String {
 /// Parses a size such as `512B`, `64KiB` or `1GiB`, which must be at least `min` bytes.
 ///
 /// A number without a unit is a number of bytes.
-pub fn parse_size_at_least(min: u64, text: &str) -> Result<u64, String> {
+pub(crate) fn parse_size_at_least(min: u64, text: &str) -> Result<u64, String> {
     match parse_bytes(text) {
         None => Err("expected a size such as \"64MiB\"".to_string()),
         Some(bytes) if bytes < min => Err(format!("expected at least {}", format_size(min))),
@@ -221,7 +223,7 @@ fn parse_bytes(text: &str) -> Option<u64> {
 }
 
 /// Formats a size in the largest unit that divides it exactly: `64KiB`, `1025B`, `0B`.
-pub fn format_size(bytes: u64) -> String {
+pub(crate) fn format_size(bytes: u64) -> String {
     let exact = SIZE_UNITS.into_iter().find(|(_, size)| bytes > 0 && bytes % size == 0);
     let (unit, unit_bytes) = exact.unwrap_or(("B", 1));
     format!("{}{unit}", bytes / unit_bytes)
@@ -237,7 +239,7 @@ pub fn timestamp(at: Wall) -> String {
 /// Parses a date, or a date and time with an explicit `Z` or offset.
 ///
 /// A time without a zone is rejected, because a user who schedules something may mean local time.
-pub fn parse_utc(text: &str) -> Result<Wall, String> {
+pub(crate) fn parse_utc(text: &str) -> Result<Wall, String> {
     let time = text.get(DATE_LEN + 1..).unwrap_or_default();
     let is_unambiguous = time.is_empty() || time.contains(ZONE_STARTS);
     match parse_timestamp(text) {
@@ -248,7 +250,7 @@ pub fn parse_utc(text: &str) -> Result<Wall, String> {
 
 /// Formats a time for [`parse_utc`], such as `2026-12-01T22:00Z`. Seconds are included only if they
 /// are not zero, and milliseconds are dropped.
-pub fn format_utc(at: Wall) -> String {
+pub(crate) fn format_utc(at: Wall) -> String {
     let text = &timestamp(at)[..DATE_TIME_LEN];
     text.strip_suffix(":00").unwrap_or(text).to_string() + "Z"
 }
@@ -304,7 +306,7 @@ pub(crate) const MONTHS: [&str; 12] =
 pub(crate) const WEEKDAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
 
 /// Formats an HTTP date (RFC 9110, section 5.6.7): `Sun, 06 Nov 1994 08:49:37 GMT`.
-pub fn http_date(at: Wall) -> String {
+pub(crate) fn http_date(at: Wall) -> String {
     let days = at.0 / 1000 / DAY_S;
     let (year, month, day) = civil_from_days(days);
     let weekday = WEEKDAYS[days as usize % 7];
@@ -313,7 +315,7 @@ pub fn http_date(at: Wall) -> String {
 }
 
 /// Parses an HTTP date, ignoring case.
-pub fn parse_http_date(text: &str) -> Option<Wall> {
+pub(crate) fn parse_http_date(text: &str) -> Option<Wall> {
     let words: Vec<&str> = text.split_whitespace().collect();
     let [_, day, month, year, time, _] = words[..] else { return None };
     let month = MONTHS.iter().position(|name| name.eq_ignore_ascii_case(month))? + 1;
@@ -321,13 +323,13 @@ pub fn parse_http_date(text: &str) -> Option<Wall> {
 }
 
 /// Formats the time of day in UTC: `20:01:02`.
-pub fn format_time_of_day(at: Wall) -> String {
+pub(crate) fn format_time_of_day(at: Wall) -> String {
     let s = at.0 / 1000 % DAY_S;
     format!("{:02}:{:02}:{:02}", s / 3600, s / 60 % 60, s % 60)
 }
 
 /// Returns the number of days from 1970-01-01 to the given date.
-pub fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
+pub(crate) fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
     // Start the year in March, so that the leap day is its last day.
     let (years, months) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
     let leap_days = years / 4 - years / 100 + years / 400;
@@ -337,7 +339,7 @@ pub fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
 /// Converts a number of days since 1970-01-01 to a year, month and day.
 ///
 /// The calculation uses the 400-year eras after which the Gregorian calendar repeats.
-pub fn civil_from_days(days: u64) -> (u64, u64, u64) {
+pub(crate) fn civil_from_days(days: u64) -> (u64, u64, u64) {
     // Move the epoch from 1970-01-01 to 0000-03-01.
     let days = days + 719_468;
     let era = days / 146_097;
@@ -353,7 +355,7 @@ pub fn civil_from_days(days: u64) -> (u64, u64, u64) {
 }
 
 /// Formats a latency in at most six characters: `850µs`, `1.2ms`, `12ms`, `3.0s`, `45s`, `17m`.
-pub fn format_latency(us: u64) -> String {
+pub(crate) fn format_latency(us: u64) -> String {
     let ms = us as f64 / 1e3;
     match us {
         0..1_000 => format!("{us}µs"),
@@ -402,7 +404,7 @@ pub(crate) fn format_incident_length(length: Duration) -> String {
 /// Formats an age, rounded down to its largest unit: `4s`, `12m`, `3h`, `5d`.
 ///
 /// The age is capped at 9999 days, so the result has at most five characters.
-pub fn format_age(age: Duration) -> String {
+pub(crate) fn format_age(age: Duration) -> String {
     match age.as_secs() {
         s @ 0..60 => format!("{s}s"),
         s @ 60..3_600 => format!("{}m", s / 60),
@@ -419,7 +421,7 @@ pub fn format_count(n: u64) -> String {
 }
 
 /// Formats a count followed by a singular or plural noun: `1 agent`, `2,000 agents`.
-pub fn pluralize(n: usize, noun: &str) -> String {
+pub(crate) fn pluralize(n: usize, noun: &str) -> String {
     let s = if n == 1 { "" } else { "s" };
     format!("{} {noun}{s}", format_count(n as u64))
 }

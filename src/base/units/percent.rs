@@ -3,12 +3,12 @@
 use crate::base::text::hex;
 
 /// Decodes percent-encoding. Returns `None` for an invalid escape or invalid UTF-8.
-pub(crate) fn percent_decode(text: &str) -> Option<String> {
+pub fn percent_decode(text: &str) -> Option<String> {
     String::from_utf8(percent_decode_bytes(text)?).ok()
 }
 
 /// Like [`percent_decode_leniently`], but also replaces invalid UTF-8.
-pub(crate) fn percent_decode_lossily(text: &str) -> String {
+pub fn percent_decode_lossily(text: &str) -> String {
     let bytes = percent_decode_bytes(&escape_stray_percents(text)).unwrap_or_default();
     String::from_utf8_lossy(&bytes).into_owned()
 }
@@ -27,7 +27,7 @@ fn percent_decode_bytes(text: &str) -> Option<Vec<u8>> {
 }
 
 /// Like [`percent_decode`], but keeps a `%` that does not start an escape, as browsers do.
-pub(crate) fn percent_decode_leniently(text: &str) -> Option<String> {
+pub fn percent_decode_leniently(text: &str) -> Option<String> {
     percent_decode(&escape_stray_percents(text))
 }
 
@@ -44,7 +44,7 @@ pub(super) fn escape_stray_percents(text: &str) -> String {
 
 /// Percent-encodes every byte that is not visible ASCII, because such bytes can't appear in an HTTP
 /// request line. Other bytes are unchanged.
-pub(crate) fn encode_non_ascii(bytes: &[u8]) -> String {
+pub fn encode_non_ascii(bytes: &[u8]) -> String {
     encode_except(bytes, u8::is_ascii_graphic)
 }
 

@@ -56,12 +56,12 @@ impl HttpUrl {
     }
 
     /// Returns the URL in a form that stricter parsers than a browser's accept.
-    pub(crate) fn to_link(&self) -> String {
+    pub fn to_link(&self) -> String {
         escape_stray_percents(&self.to_string())
     }
 
     /// Returns the host, and the port unless it is the default, as in a `Host` header.
-    pub(crate) fn authority(&self) -> String {
+    pub fn authority(&self) -> String {
         let address = self.address.to_string();
         address.strip_suffix(default_port_suffix(self.is_secure)).unwrap_or(&address).to_string()
     }

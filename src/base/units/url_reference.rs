@@ -5,24 +5,24 @@ use super::percent::encode_non_ascii;
 
 /// The reason why a URL reference could not be resolved to an HTTP URL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum JoinError {
+pub enum JoinError {
     OtherScheme,
     InvalidHost,
 }
 
 impl HttpUrl {
     /// Returns the path without the query.
-    pub(crate) fn path(&self) -> &str {
+    pub fn path(&self) -> &str {
         self.target.split('?').next().unwrap_or_default()
     }
 
-    pub(crate) fn has_default_port(&self) -> bool {
+    pub fn has_default_port(&self) -> bool {
         self.address.port == if self.is_secure { 443 } else { 80 }
     }
 
     /// Resolves an absolute or relative reference. Its credentials and fragment are dropped, and
     /// bytes that a request can't contain are percent-encoded.
-    pub(crate) fn join(&self, reference: &[u8]) -> Result<HttpUrl, JoinError> {
+    pub fn join(&self, reference: &[u8]) -> Result<HttpUrl, JoinError> {
         let reference = reference.split(|byte| *byte == b'#').next().unwrap_or_default();
         let (scheme, rest) = split_scheme(reference);
         let is_secure = match scheme {

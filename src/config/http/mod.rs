@@ -32,7 +32,7 @@ const STATUSES_MAX: usize = 32;
 const SECRETS_MAX: usize = 64;
 
 /// Parses or serializes the keys listed in [`HTTP_KEYS`](super::HTTP_KEYS), except for `password`.
-pub(crate) fn preset_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
+pub fn preset_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     let HttpOptions {
         method, headers, request_body, body_absent, json, json_tests, redirects, ..
     } = &mut preset.http;
@@ -53,7 +53,7 @@ pub(crate) fn preset_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
 }
 
 /// Parses or serializes the `user` and `password` keys. Error messages never quote their values.
-pub(crate) fn login_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
+pub fn login_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     let hides_secrets = keys.hides_secrets();
     let hides_user = hides_secrets && preset.is_http();
     let has_password = preset.http.password.is_some();
@@ -83,7 +83,7 @@ fn parse_password(text: &str) -> Result<Template, String> {
 }
 
 /// Sets the user and password of an HTTP preset from the `user:password` in a URL.
-pub(crate) fn set_login(preset: &mut Preset, user_info: &str) -> Result<(), String> {
+pub fn set_login(preset: &mut Preset, user_info: &str) -> Result<(), String> {
     // Escape a percent-encoded `${`, so that it is not treated as the start of a variable once it
     // is decoded.
     let user_info = user_info.replace("%24%7B", "$${").replace("%24%7b", "$${");
@@ -96,7 +96,7 @@ pub(crate) fn set_login(preset: &mut Preset, user_info: &str) -> Result<(), Stri
 }
 
 /// Reports options of an HTTP preset that contradict each other.
-pub(crate) fn check_preset(preset: &Preset, object: &mut ParseContext<'_, '_>) {
+pub fn check_preset(preset: &Preset, object: &mut ParseContext<'_, '_>) {
     let options = &preset.http;
     if options.method.as_deref() == Some("HEAD") {
         for key in ["body", "body_absent", "json", "json_tests"] {
@@ -117,7 +117,7 @@ pub(crate) fn check_preset(preset: &Preset, object: &mut ParseContext<'_, '_>) {
 
 impl Preset {
     /// Returns the values in the preset's HTTP request that may be secret.
-    pub(crate) fn written_values(&self) -> Vec<Written<'_>> {
+    pub fn written_values(&self) -> Vec<Written<'_>> {
         let options = &self.http;
         let mut values = Vec::from_iter(self.path.as_deref().map(Written::Path));
         values.extend(options.request_body.as_ref().map(|body| Written::Body(body.expose())));
@@ -134,7 +134,7 @@ impl Preset {
     }
 
     /// Returns whether the preset sends a password, a token or a cookie to an HTTP server.
-    pub(crate) fn has_credentials(&self) -> bool {
+    pub fn has_credentials(&self) -> bool {
         self.is_http()
             && (self.user.is_some()
                 || self.http.headers.iter().any(is_credential)
@@ -142,7 +142,7 @@ impl Preset {
     }
 
     /// Returns the path and the request body, if they are set, each with its key.
-    pub(crate) fn free_texts(&self) -> impl Iterator<Item = (&'static str, FreeText<'_>)> {
+    pub fn free_texts(&self) -> impl Iterator<Item = (&'static str, FreeText<'_>)> {
         let body = self.http.request_body.as_ref().map(Secret::expose);
         let texts = [("path", self.path.as_deref()), ("request_body", body)];
         texts.into_iter().filter_map(|(key, text)| Some((key, FreeText(text?))))
@@ -305,7 +305,7 @@ pub(super) fn to_script_target(target: &Target) -> Option<Target> {
     let steps = preset.steps(&HostPort { host, port: target.address.port });
 
     let mut target = target.clone();
-    let settings = Arc::make_mut(&mut target.terms);
+    let settings = Arc::make_mut(&mut target.settings);
     settings.kind = CheckKind::Tcp;
     settings.script.steps.extend(steps);
     Some(target)
@@ -315,7 +315,7 @@ pub(super) fn to_script_target(target: &Target) -> Option<Target> {
 /// Returns `None` if the path or the body has a secret, since those releases would reveal it.
 pub(super) fn without_secrets(target: &Target) -> Option<Target> {
     let mut target = target.clone();
-    let CheckKind::Http(check) = &mut Arc::make_mut(&mut target.terms).kind else { return None };
+    let CheckKind::Http(check) = &mut Arc::make_mut(&mut target.settings).kind else { return None };
     let HttpCheck { secrets, headers, .. } = Arc::make_mut(check);
     secrets.retain(|secret| headers.iter().all(|header| header.value != *secret));
     secrets.is_empty().then_some(target)
@@ -360,7 +360,7 @@ fn check_method(text: &str) -> Result<String, String> {
 }
 
 /// Validates the path and query of a request.
-pub(crate) fn check_path(text: &str) -> Result<String, String> {
+pub fn check_path(text: &str) -> Result<String, String> {
     let is_valid = text.starts_with('/')
         && text.len() <= TEXT_BYTES_MAX / 2
         && text.bytes().all(|byte| byte.is_ascii_graphic());

@@ -15,7 +15,7 @@ use crate::model::http::compact_json;
 type Table = &'static [(&'static [&'static str], &'static str)];
 
 /// Keys that people try for the list of targets.
-pub(crate) const TARGETS_GUESSES: [&str; 7] =
+pub const TARGETS_GUESSES: [&str; 7] =
     ["monitors", "checks", "endpoints", "probes", "devices", "websites", "urls"];
 /// Parts of the keys that people try for the receivers of alerts.
 const RECEIVER_STEMS: [&str; 11] = [
@@ -267,7 +267,7 @@ fn http_option(key: &str, value: Value<'_>) -> Option<&'static str> {
 
 /// Returns whether a target with this member asks for more than its address would check. In an
 /// inventory, members such as `"status": "active"` and `"user"` don't.
-pub(crate) fn refines_check(key: &str, value: Value<'_>) -> bool {
+pub fn refines_check(key: &str, value: Value<'_>) -> bool {
     let json = compact_json(value);
     if matches!(key, "script" | "tls" | "ssl" | "cert" | "want") {
         return !matches!(&*json, "null" | "false");
@@ -290,7 +290,7 @@ pub(super) fn is_about_alerts(key: &str) -> bool {
 }
 
 /// Returns the section that `key` seems to mean at the top of a file, unless it is a section's name.
-pub(crate) fn meant_section(key: &str) -> Option<&'static str> {
+pub fn meant_section(key: &str) -> Option<&'static str> {
     let sections =
         ["targets", "agents", "defaults", "groups", "maintenance", "alerts", "export", "page"];
     if sections.contains(&synonyms::canonical_key(key)) {

@@ -3,14 +3,14 @@
 //! Removing a key is never advised, because the file would then load without what its author wanted.
 
 mod guesses;
-pub(crate) mod receiver;
+pub mod receiver;
 
 use super::parse_context::{ParseContext, Problem, parse_with, quoted};
 use crate::base::text::closest_match;
 use guesses::{Words, exact_remedy, remedy_by_words};
 
-pub(crate) use guesses::meant_section;
-pub(crate) use guesses::{TARGETS_GUESSES, refines_check};
+pub use guesses::meant_section;
+pub use guesses::{TARGETS_GUESSES, refines_check};
 
 /// Parts of the keys that people try when they want no alerts about a target.
 const MUTING_STEMS: [&str; 6] = ["alert", "alarm", "notif", "mute", "silen", "quiet"];
@@ -23,7 +23,7 @@ const PAGES: [(&[&str], &str); 3] = [
 ];
 
 /// Parses a fleet file or a part of one, in which an unknown key gets advice.
-pub(crate) fn parse_with_advice<T>(
+pub fn parse_with_advice<T>(
     text: &[u8],
     read: impl FnOnce(&mut ParseContext<'_, '_>) -> T,
 ) -> Result<T, Vec<Problem>> {
@@ -77,7 +77,7 @@ fn page(names: &[&str]) -> &'static str {
 }
 
 /// Returns the message for `key` in a command that can set the keys `names`.
-pub(crate) fn unknown_key_message(key: &str, names: &[&str]) -> String {
+pub fn unknown_key_message(key: &str, names: &[&str]) -> String {
     let remedy = if names.contains(&"paused") && Words::of(key).has_any(&MUTING_STEMS) {
         "did you mean \"alerts\"? alerts=false turns them off".to_string()
     } else if key == "alerts" || key == "defaults.alerts" {

@@ -8,7 +8,7 @@ use crate::model::alert::PayloadFormat;
 use crate::model::http::compact_json;
 
 /// Returns a valid receiver if this member of the top-level object has its alerts in another shape.
-pub(crate) fn remedy_in_fleet(key: &str, value: Value<'_>) -> Option<String> {
+pub fn remedy_in_fleet(key: &str, value: Value<'_>) -> Option<String> {
     // A number or a switch is a setting, as in `"alert_after": 3`.
     let mut is_valid = matches!(value.kind(), Kind::Array | Kind::Number(_) | Kind::Bool(_));
     value.each_item(|item| is_valid &= is_receiver(item));
@@ -17,7 +17,7 @@ pub(crate) fn remedy_in_fleet(key: &str, value: Value<'_>) -> Option<String> {
 }
 
 /// Returns a valid receiver if this member of a target says where its alerts should go.
-pub(crate) fn remedy_in_target(key: &str, value: Value<'_>) -> Option<String> {
+pub fn remedy_in_target(key: &str, value: Value<'_>) -> Option<String> {
     if !is_about_alerts(key) {
         return None;
     }

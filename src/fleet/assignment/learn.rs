@@ -22,7 +22,7 @@ use crate::model::{FailureKind, Name, Want};
 
 /// Where an agent is. Agents at the same location see the same devices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Location {
+pub enum Location {
     /// The manager's LAN or, for a loopback address, only its host.
     Home,
     /// Another network, identified by the address or IPv6 prefix that its agents connect from.
@@ -33,7 +33,7 @@ pub(crate) enum Location {
 
 /// What an agent's latest probe of an address says about its place. Later variants say more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     #[default]
     Untried,
     /// The probe failed on the agent's side.
@@ -47,7 +47,7 @@ pub(crate) enum Outcome {
 
 impl Outcome {
     /// Classifies a probe that failed with `why`, or succeeded if that is `None`.
-    pub(crate) fn of(why: Option<FailureKind>, want: Want) -> Outcome {
+    pub fn of(why: Option<FailureKind>, want: Want) -> Outcome {
         match why {
             // A port that must be closed passes its check from any network.
             None if want == Want::Closed => Outcome::Unanswered,
@@ -64,7 +64,7 @@ impl Outcome {
 
 /// What the manager knows about one agent and one target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub(crate) struct Sighting {
+pub struct Sighting {
     /// `None` if the agent has not connected since the manager started.
     pub location: Option<Location>,
     /// Whether the agent is connected and has the target, so that a result can be expected.
@@ -118,7 +118,7 @@ impl Scout<'_> {
 impl Placements {
     /// Returns the placements that follow from the agents' latest results. `sighting` looks up an
     /// agent (the second argument) and a target. Addresses that have left the fleet are dropped.
-    pub(crate) fn learn(
+    pub fn learn(
         &self,
         fleet: &Fleet,
         sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
@@ -173,7 +173,7 @@ impl Placements {
 
     /// Keeps the loopback addresses that are failing in `current` from the agents that are new in
     /// `next`, until their hosts are known. An answer from such an agent's own port would end the outage.
-    pub(crate) fn hold_back_newcomers(
+    pub fn hold_back_newcomers(
         &mut self,
         current: &Fleet,
         next: &Fleet,
@@ -197,7 +197,7 @@ impl Placements {
     /// Returns the targets that another place holds only because the manager's LAN has had no
     /// answer. The manager should keep trying them, and report an answer as the [`Sighting`] of the
     /// agents in its LAN.
-    pub(crate) fn held_elsewhere<'f>(
+    pub fn held_elsewhere<'f>(
         &self,
         fleet: &'f Fleet,
         sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,

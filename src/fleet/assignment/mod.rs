@@ -26,8 +26,8 @@ mod secrets;
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, LazyLock};
 
-pub(crate) use learn::{Location, Outcome, Sighting};
-pub(crate) use placement::Placements;
+pub use learn::{Location, Outcome, Sighting};
+pub use placement::Placements;
 
 use super::{BUILT_IN, Fleet, FleetAgent, FleetTarget};
 use crate::base::secret::Secrecy;
@@ -41,7 +41,7 @@ static BUILT_IN_ONLY: LazyLock<[Name; 1]> = LazyLock::new(|| [FleetAgent::built_
 
 /// The agents of a target that names none, if the rules don't simply give it to all agents.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Assignment {
+pub struct Assignment {
     pub agents: Vec<Name>,
     /// Whether the agents are only trying whether they can reach the target, so that their failures
     /// don't make it down.
@@ -183,7 +183,7 @@ impl FleetTarget {
     }
 
     /// Returns whether the target's address leads each agent to its own host.
-    pub(crate) fn is_on_loopback(&self) -> bool {
+    pub fn is_on_loopback(&self) -> bool {
         written_scope(self) == Some(AddressScope::Own)
     }
 
@@ -198,7 +198,7 @@ impl FleetTarget {
     }
 
     /// Returns the agents that probe the target, or `None` if all of them do.
-    pub(crate) fn assigned_agents(&self) -> Option<&[Name]> {
+    pub fn assigned_agents(&self) -> Option<&[Name]> {
         self.probers().or_else(|| Some(&self.assignment.as_ref()?.agents))
     }
 

@@ -37,7 +37,7 @@ words! {
 /// What is known about the place of one address. It applies to the targets at that address that
 /// name no agents, so it survives a rename.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Placement {
+pub struct Placement {
     pub(super) stage: Stage,
     /// The agents at the place where the address has answered, starting with the first that got an
     /// answer.
@@ -152,7 +152,7 @@ pub(super) fn written_scope(target: &FleetTarget) -> Option<AddressScope> {
 
 /// The [`Placement`] of each address, as the fleet file writes it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Placements {
+pub struct Placements {
     /// Most addresses have the same placement as their neighbour, and share it.
     pub(super) by_address: BTreeMap<String, Arc<Placement>>,
     /// The agents that an earlier release is to use for each address that not all agents probe.
@@ -168,7 +168,7 @@ pub(crate) struct Placements {
     /// The names of those targets. They are not saved.
     pub(super) on_host: HashSet<Name>,
     /// The manager's IPv4 LANs, as far as they are known.
-    pub(crate) lans: Vec<Cidr>,
+    pub lans: Vec<Cidr>,
     /// The addresses that agents outside the manager's LAN have as anchors. They are not saved.
     pub(super) anchored_elsewhere: HashSet<String>,
 }
@@ -224,7 +224,7 @@ impl Placements {
     }
 
     /// Returns whether the target's address belongs to the manager's LAN.
-    pub(crate) fn is_at_home(&self, target: &FleetTarget) -> bool {
+    pub fn is_at_home(&self, target: &FleetTarget) -> bool {
         self.of(target).is_some_and(|placement| placement.stage == Stage::Home)
     }
 
@@ -237,7 +237,7 @@ impl Placements {
 
     /// Records the manager's `lans` and the agents in them, and returns whether anything has
     /// changed. Where `lans` or an agent's `location` is unknown, the last known value stays.
-    pub(crate) fn locate(
+    pub fn locate(
         &mut self,
         fleet: &Fleet,
         lans: Option<&[Cidr]>,
@@ -267,7 +267,7 @@ impl Placements {
 
     /// Records which agents are on the manager's host, and which targets stay there. Returns whether
     /// anything has changed. Where `is_on_host` doesn't know an agent, the last known value stays.
-    pub(crate) fn locate_host(
+    pub fn locate_host(
         &mut self,
         fleet: &Fleet,
         is_on_host: &dyn Fn(&Name) -> Option<bool>,
@@ -301,7 +301,7 @@ impl Placements {
     /// agents that the fleet's catalogue last recorded for it. Returns whether it took over.
     ///
     /// This also recovers the places of addresses after the saved list was lost.
-    pub(crate) fn adopt(&mut self, fleet: &Fleet) -> bool {
+    pub fn adopt(&mut self, fleet: &Fleet) -> bool {
         if std::mem::replace(&mut self.is_current, true) {
             return false;
         }

@@ -380,7 +380,7 @@ pub(super) fn forgotten_label() -> Name {
 }
 
 /// Returns an unused name for a target whose own name is taken, by adding a suffix.
-pub(crate) fn former_name(name: &Name, is_taken: impl Fn(&Name) -> bool) -> Name {
+pub fn former_name(name: &Name, is_taken: impl Fn(&Name) -> bool) -> Name {
     former_names(name.clone()).find(|name| !is_taken(name)).expect("the names are endless")
 }
 

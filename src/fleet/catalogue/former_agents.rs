@@ -7,13 +7,13 @@ use crate::model::{Name, Wall};
 
 impl Catalogue {
     /// Iterates over the agents that have left the fleet, and whose names are not in use again.
-    pub(crate) fn former_agents(&self) -> impl Iterator<Item = &Name> {
+    pub fn former_agents(&self) -> impl Iterator<Item = &Name> {
         self.agents.keys().filter(|agent| self.presence(agent).all(|(span, _)| !span.is_ongoing()))
     }
 
     /// Returns whether `agent` last served the groups that `patterns` select, and no other group whose
     /// data is still kept. An earlier agent of the same name doesn't count.
-    pub(crate) fn last_served_only(&self, agent: &Name, patterns: &[Pattern]) -> bool {
+    pub fn last_served_only(&self, agent: &Name, patterns: &[Pattern]) -> bool {
         let joined_at = self.interruptions(agent).iter().next_back().unwrap_or_default().until;
         let mut ends: Vec<(Wall, &Name)> = Vec::new();
         for (group, members) in &self.groups {

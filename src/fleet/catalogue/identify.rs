@@ -261,7 +261,7 @@ impl Catalogue {
 
     /// Returns the agents that were probing `target` when the catalogue was last updated, or `None`
     /// if the target is new or has another address now.
-    pub(crate) fn last_agents(&self, target: &FleetTarget) -> Option<Vec<Name>> {
+    pub fn last_agents(&self, target: &FleetTarget) -> Option<Vec<Name>> {
         let listed = self.final_agents(self.predecessor(target)?.latest());
         let agents = self.current_agents().filter(|(name, membership)| {
             listed.map_or(!membership.is_implied, |listed| listed.contains(name))
@@ -270,7 +270,7 @@ impl Catalogue {
     }
 
     /// Like [`Catalogue::last_agents`], but only if they had this very check without being named.
-    pub(crate) fn unnamed_holders(&self, target: &FleetTarget) -> Option<Vec<Name>> {
+    pub fn unnamed_holders(&self, target: &FleetTarget) -> Option<Vec<Name>> {
         let known = self.predecessor(target)?;
         let (_, first_named) = self.last_location(known);
         if first_named.is_some() || known.latest().state.traits.check != check_of(target) {
@@ -286,7 +286,7 @@ impl Catalogue {
     }
 
     /// Returns whether the manager had chosen the target's last agents, and was no longer searching.
-    pub(crate) fn was_placed(&self, target: &FleetTarget) -> bool {
+    pub fn was_placed(&self, target: &FleetTarget) -> bool {
         let traits = self.listed(&target.name).map(|known| &known.latest().state.traits);
         traits.is_some_and(|traits| traits.is_derived && !traits.is_trial)
     }

@@ -37,7 +37,7 @@ const FOREIGN_ADDRESS: &str = "the agent has not applied the target's new addres
 
 /// The names that one agent has had in the fleet, each with the period in which it had that name.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct AgentNames(Vec<(Span, Name)>);
+pub struct AgentNames(Vec<(Span, Name)>);
 
 impl AgentNames {
     /// Creates the name history of an agent that has never been renamed.
@@ -69,7 +69,7 @@ impl AgentNames {
 
 /// The result of looking up the target that a record belongs to.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Match<'c> {
+pub enum Match<'c> {
     Target(&'c CatalogueTarget),
     /// The record's data was removed with `remove --with-data`, and must not be shown anywhere.
     Forgotten,
@@ -89,7 +89,7 @@ impl<'c> Match<'c> {
 /// The address at which an agent probes a target, and the time at which the target was assigned.
 /// Both come from the `began` record that the agent writes when it starts probing a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Probing {
+pub struct Probing {
     pub address: HostPort,
     /// When the target was assigned to the agent, if known.
     pub since: Option<Wall>,
@@ -117,7 +117,7 @@ struct Slot {
 /// Only target names that the catalogue has assigned to the agent are cached, so unknown names use
 /// no memory.
 #[derive(Debug, Default)]
-pub(crate) struct Matcher {
+pub struct Matcher {
     catalogue: Arc<Catalogue>,
     agent: AgentNames,
     slots: Vec<Slot>,

@@ -75,7 +75,7 @@ impl Catalogue {
     ///
     /// The next call to [`Catalogue::updated`] completes the migration. `load_zone` is called to
     /// load the time zone rules of each maintenance window.
-    pub(crate) fn migrate(
+    pub fn migrate(
         text: &str,
         fleet: &Fleet,
         now: Wall,
@@ -91,13 +91,13 @@ impl Catalogue {
 
     /// Returns whether `text`, the contents of `fleet.edits`, has edits that are newer than the
     /// catalogue. An earlier release has then been running since the migration.
-    pub(crate) fn lacks(&self, text: &str) -> bool {
+    pub fn lacks(&self, text: &str) -> bool {
         parse_edits(text).next_back().is_some_and(|edit| edit.until > self.stamp())
     }
 
     /// Returns a copy of the catalogue with the edits that it [lacks](Catalogue::lacks). The
     /// arguments are those of [`Catalogue::migrate`].
-    pub(crate) fn caught_up(
+    pub fn caught_up(
         &self,
         text: &str,
         fleet: &Fleet,

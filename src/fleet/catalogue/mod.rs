@@ -43,16 +43,16 @@ use target::Version;
 use terms::TermsHistory;
 use windows::ListedWindow;
 
-pub(crate) use build::former_name;
-pub(crate) use entry::TargetId;
-pub(crate) use matcher::{AgentNames, Match, Matcher, Probing};
-pub(crate) use revisions::RevisionKind;
-pub(crate) use stored::CatalogueFiles;
-pub(crate) use target::CatalogueTarget;
-pub(crate) use windows::{MaintenancePeriod, Occurrences};
+pub use build::former_name;
+pub use entry::TargetId;
+pub use matcher::{AgentNames, Match, Matcher, Probing};
+pub use revisions::RevisionKind;
+pub use stored::CatalogueFiles;
+pub use target::CatalogueTarget;
+pub use windows::{MaintenancePeriod, Occurrences};
 
 /// The placeholder name that is shown for every target removed with `remove --with-data`.
-pub(crate) const FORGOTTEN: &str = "forgotten-with-its-data";
+pub const FORGOTTEN: &str = "forgotten-with-its-data";
 
 /// A list of values, each paired with the time at which it took effect, oldest first.
 type Dated<T> = Vec<(Wall, T)>;
@@ -123,52 +123,52 @@ impl Fleet {
 }
 
 impl Catalogue {
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
     /// Returns the timestamp of the latest edit. Saved state that refers to targets by name
     /// includes this timestamp, so that [`Catalogue::current_name`] can apply later renames.
-    pub(crate) fn stamp(&self) -> Wall {
+    pub fn stamp(&self) -> Wall {
         self.entries.last().map_or(Wall(0), |entry| entry.stamp)
     }
 
     /// Returns whether the entries' dates are wrong because the system clock was changed.
     /// [`Catalogue::updated`] corrects the dates.
-    pub(crate) fn is_misdated(&self, now: Wall) -> bool {
+    pub fn is_misdated(&self, now: Wall) -> bool {
         !self.is_empty() && !self.dated_for.contains(now)
     }
 
     /// Returns whether `at` is before the catalogue began to record which agents probe each target.
-    pub(crate) fn predates(&self, at: Wall) -> bool {
+    pub fn predates(&self, at: Wall) -> bool {
         at < self.started()
     }
 
     /// Returns whether `target` was already in the fleet when the catalogue was created by an
     /// upgrade from an older release. Such a target is assumed to predate the catalogue.
-    pub(crate) fn was_migrated(&self, target: &CatalogueTarget) -> bool {
+    pub fn was_migrated(&self, target: &CatalogueTarget) -> bool {
         self.predates(target.added())
             && self.started.is_none_or(|at| target.lifetime().contains(at))
     }
 
     /// Returns when the catalogue began recording which agents probe each target.
-    pub(crate) fn started(&self) -> Wall {
+    pub fn started(&self) -> Wall {
         self.started.unwrap_or(Wall::ONGOING)
     }
 
     /// Returns whether any target has ever had this name.
-    pub(crate) fn knows(&self, name: &Name) -> bool {
+    pub fn knows(&self, name: &Name) -> bool {
         self.by_name.contains_key(name)
     }
 
     /// Returns whether a target has this name, and none that ever had it has history from before `since`.
-    pub(crate) fn is_new(&self, name: &Name, since: Wall) -> bool {
+    pub fn is_new(&self, name: &Name, since: Wall) -> bool {
         self.knows(name) && self.named(name).all(|it| it.is_forgotten() || it.added() >= since)
     }
 
     /// Returns whether any pattern matches a current or former target or group. Targets are matched
     /// by their unique name (`label`).
-    pub(crate) fn matches_any(&self, patterns: &[Pattern]) -> bool {
+    pub fn matches_any(&self, patterns: &[Pattern]) -> bool {
         self.targets().any(|target| {
             let mut groups = target.groups().into_iter();
             groups.any(|(_, group)| any_matches(patterns, (&target.label, group)))
@@ -177,22 +177,22 @@ impl Catalogue {
 
     /// Iterates over all current and removed targets, except those that were removed with `remove
     /// --with-data`.
-    pub(crate) fn targets(&self) -> impl DoubleEndedIterator<Item = &CatalogueTarget> {
+    pub fn targets(&self) -> impl DoubleEndedIterator<Item = &CatalogueTarget> {
         self.targets.iter().filter(|target| !target.is_forgotten())
     }
 
     /// Returns the target whose unique name in the catalogue is `label`.
-    pub(crate) fn get(&self, label: &Name) -> Option<&CatalogueTarget> {
+    pub fn get(&self, label: &Name) -> Option<&CatalogueTarget> {
         self.named(label).find(|target| target.label == *label)
     }
 
-    pub(crate) fn by_id(&self, id: TargetId) -> Option<&CatalogueTarget> {
+    pub fn by_id(&self, id: TargetId) -> Option<&CatalogueTarget> {
         Some(&self.targets[*self.by_id.get(&id)?])
     }
 
     /// Returns the target that is currently called `name`, or `None` if the fleet has no such
     /// target. Removed targets are not returned.
-    pub(crate) fn listed(&self, name: &Name) -> Option<&CatalogueTarget> {
+    pub fn listed(&self, name: &Name) -> Option<&CatalogueTarget> {
         self.get(name).filter(|target| target.is_listed())
     }
 
@@ -204,14 +204,14 @@ impl Catalogue {
 
     /// Returns the target that was most recently given `name`, ignoring fleet file edits made after
     /// the time `stamp`.
-    pub(crate) fn holder(&self, name: &Name, stamp: Wall) -> Option<&CatalogueTarget> {
+    pub fn holder(&self, name: &Name, stamp: Wall) -> Option<&CatalogueTarget> {
         let versions = self.versions_named(name).filter(|(_, version)| version.stamp <= stamp);
         let latest = versions.max_by_key(|(_, version)| (version.stamp, version.span.until));
         latest.map(|(target, _)| target)
     }
 
     /// Returns whether no other target has been given `name`, one of the names of `target`, since.
-    pub(crate) fn was_last_to_have(&self, target: &CatalogueTarget, name: &Name) -> bool {
+    pub fn was_last_to_have(&self, target: &CatalogueTarget, name: &Name) -> bool {
         self.named(name).count() == 1
             || self.holder(name, Wall::LAST).is_some_and(|holder| holder.id == target.id)
     }
@@ -229,7 +229,7 @@ impl Catalogue {
     ///
     /// If that target was removed with `remove --with-data`, returns [`FORGOTTEN`]. If there was no
     /// such target, returns `name` unchanged.
-    pub(crate) fn current_name(&self, name: &Name, stamp: Wall) -> Name {
+    pub fn current_name(&self, name: &Name, stamp: Wall) -> Name {
         match self.holder(name, stamp) {
             Some(target) if target.latest().is_forgotten => build::forgotten_label(),
             Some(target) => target.label.clone(),
@@ -239,7 +239,7 @@ impl Catalogue {
 
     /// Returns whether the target, agent, group or receiver that was called `name` at time `at` has
     /// been removed with `remove --with-data`.
-    pub(crate) fn has_forgotten(&self, name: &Name, at: Wall) -> bool {
+    pub fn has_forgotten(&self, name: &Name, at: Wall) -> bool {
         if self.forgotten_names.get(name).is_some_and(|reused_at| at < *reused_at) {
             return true;
         }
@@ -250,7 +250,7 @@ impl Catalogue {
 
     /// Returns the unique name of each target that `target` has depended on, along with the period
     /// of the dependency.
-    pub(crate) fn dependencies(&self, target: &CatalogueTarget) -> Vec<(&Name, Span)> {
+    pub fn dependencies(&self, target: &CatalogueTarget) -> Vec<(&Name, Span)> {
         let mut periods: Vec<(&Name, Span)> = Vec::new();
         for (index, version) in target.versions.iter().enumerate() {
             // Extend the target's earliest dependencies back to the beginning of time, so that they
@@ -269,13 +269,13 @@ impl Catalogue {
 
     /// Returns the targets that were used to test an agent's uplink over time, oldest first. Each
     /// item holds a period and the unique names of the targets used in that period.
-    pub(crate) fn anchors(&self, agent: &Name) -> Vec<(Span, Vec<&Name>)> {
+    pub fn anchors(&self, agent: &Name) -> Vec<(Span, Vec<&Name>)> {
         let anchored = self.presence(agent).filter(|(_, member)| !member.anchors.is_empty());
         anchored.map(|(span, member)| (span, self.labels(&member.anchors).collect())).collect()
     }
 
     /// Returns the networks of an agent's main line over time.
-    pub(crate) fn main_line(&self, agent: &Name) -> Versioned<Vec<Cidr>> {
+    pub fn main_line(&self, agent: &Name) -> Versioned<Vec<Cidr>> {
         let mut earlier = Vec::new();
         let mut current = Vec::new();
         for (span, member) in self.presence(agent) {
@@ -293,10 +293,7 @@ impl Catalogue {
 
     /// Returns a superset of the agents that `target` has ever been assigned to. Use
     /// [`Catalogue::assigned`] to find out whether and when an agent was really assigned.
-    pub(crate) fn candidate_agents<'c>(
-        &'c self,
-        target: &'c CatalogueTarget,
-    ) -> BTreeSet<&'c Name> {
+    pub fn candidate_agents<'c>(&'c self, target: &'c CatalogueTarget) -> BTreeSet<&'c Name> {
         let mut candidates = BTreeSet::new();
         for version in &target.versions {
             self.visit_agents(version, |_, agents| match agents {
@@ -312,13 +309,13 @@ impl Catalogue {
     ///
     /// Assignments from before the catalogue was created are unknown, so the earliest known
     /// assignments are assumed to have applied then too.
-    pub(crate) fn assigned(&self, target: &CatalogueTarget, agent: &AgentNames) -> Spans {
+    pub fn assigned(&self, target: &CatalogueTarget, agent: &AgentNames) -> Spans {
         self.assigned_since(target, agent, Wall(0))
     }
 
     /// Like [`Catalogue::assigned`], but faster, because periods that ended before `since` may be
     /// omitted.
-    pub(crate) fn assigned_since(
+    pub fn assigned_since(
         &self,
         target: &CatalogueTarget,
         agent: &AgentNames,
@@ -391,13 +388,13 @@ impl Catalogue {
     }
 
     /// Returns whether `agent` has been in the fleet, and was not hidden by `remove --with-data`.
-    pub(crate) fn remembers_agent(&self, agent: &Name) -> bool {
+    pub fn remembers_agent(&self, agent: &Name) -> bool {
         self.presence(agent).last().is_some_and(|(span, _)| !self.has_forgotten(agent, span.from))
     }
 
     /// Returns the time before which the data of `agent` was hidden by `remove --with-data`, if any was.
     /// It is in the future unless the name is in use again.
-    pub(crate) fn agent_forgotten_until(&self, agent: &Name) -> Option<Wall> {
+    pub fn agent_forgotten_until(&self, agent: &Name) -> Option<Wall> {
         let reused_at = *self.forgotten_names.get(agent)?;
         let forgetting = self.entries.iter().rfind(
             |entry| matches!(&entry.change, entry::Change::ForgottenName(name) if name == agent),
@@ -412,7 +409,7 @@ impl Catalogue {
     ///
     /// A viewer who is limited to a group sees only the agents that belonged to that group. If the
     /// group has no agents of its own, the viewer sees the agents that are in no group.
-    pub(crate) fn shows_agent(
+    pub fn shows_agent(
         &self,
         selection: &Selection,
         target: &CatalogueTarget,
@@ -448,7 +445,7 @@ impl Catalogue {
     }
 
     /// Returns whether, during `period`, `agent` was a member of any group in `selection`.
-    pub(crate) fn was_member(&self, selection: &Selection, agent: &Name, period: Span) -> bool {
+    pub fn was_member(&self, selection: &Selection, agent: &Name, period: Span) -> bool {
         let mut selected =
             self.groups_with(agent).filter(|group| selection.matches((agent, Some(*group))));
         selected.any(|group| self.members(group, period).any(|member| member == agent))
@@ -456,7 +453,7 @@ impl Catalogue {
 
     /// Returns the agents whose records can affect `selection`: the members of its groups, and those
     /// that have probed its targets or their dependencies. Returns `None` if any agent's can.
-    pub(crate) fn agents_affecting(&self, selection: &Selection) -> Option<BTreeSet<&Name>> {
+    pub fn agents_affecting(&self, selection: &Selection) -> Option<BTreeSet<&Name>> {
         let mut agents = BTreeSet::new();
         for group in self.groups.keys() {
             let members = self.members(group, Span::ALL);
@@ -480,7 +477,7 @@ impl Catalogue {
     }
 
     /// Returns the periods between an agent's removal from the fleet and its return.
-    pub(crate) fn interruptions(&self, agent: &Name) -> Spans {
+    pub fn interruptions(&self, agent: &Name) -> Spans {
         let present: Vec<Span> = self.presence(agent).map(|(span, _)| span).collect();
         let gaps = present.windows(2).map(|pair| Span { from: pair[0].until, until: pair[1].from });
         Spans::new(gaps.collect())
@@ -488,7 +485,7 @@ impl Catalogue {
 
     /// Returns the periods in which `agent` belonged to a group in `selection`. Periods hidden by
     /// `remove --with-data` are omitted.
-    pub(crate) fn membership(&self, selection: &Selection, agent: &Name) -> Spans {
+    pub fn membership(&self, selection: &Selection, agent: &Name) -> Spans {
         let mut spans = Vec::new();
         for (group, members) in &self.groups {
             if !selection.matches((agent, Some(group))) {
@@ -504,7 +501,7 @@ impl Catalogue {
     }
 
     /// Iterates over each group with each agent that it has ever had, with repeats.
-    pub(crate) fn all_memberships(&self) -> impl Iterator<Item = (&Name, &Name)> {
+    pub fn all_memberships(&self) -> impl Iterator<Item = (&Name, &Name)> {
         let groups = self.groups.keys();
         groups.flat_map(|group| self.members(group, Span::ALL).map(move |agent| (group, agent)))
     }
@@ -516,14 +513,14 @@ impl Catalogue {
 
     /// Iterates over the agents that belonged to a group `at` that time, with repeats. The groups of
     /// the `sought` agent come first, so that a search for it ends early.
-    pub(crate) fn grouped_agents(&self, sought: &Name, at: Wall) -> impl Iterator<Item = &Name> {
+    pub fn grouped_agents(&self, sought: &Name, at: Wall) -> impl Iterator<Item = &Name> {
         let own = self.groups_with(sought).filter_map(|group| self.groups.get(group));
         let all = own.chain(self.groups.values()).flat_map(|members| eras(Some(members)));
         all.filter(move |(era, _)| era.contains(at)).flat_map(|(_, agents)| agents)
     }
 
     /// Returns whether `agent` was in several groups at once at any time during `period`.
-    pub(crate) fn is_shared(&self, agent: &Name, period: Span) -> bool {
+    pub fn is_shared(&self, agent: &Name, period: Span) -> bool {
         let all = self.groups.values().flat_map(|members| eras(Some(members)));
         let with_agent = all.filter(|(_, agents)| agents.contains(agent));
         let mut spans: Vec<Span> = with_agent.filter_map(|(era, _)| era.overlap(period)).collect();
@@ -532,7 +529,7 @@ impl Catalogue {
     }
 
     /// Returns since when `agent` has been in `group` and in no other, or `None` if it isn't now.
-    pub(crate) fn exclusive_since(&self, agent: &Name, group: &Name) -> Option<Wall> {
+    pub fn exclusive_since(&self, agent: &Name, group: &Name) -> Option<Wall> {
         let own = self.membership(&Selection::of_group(group), agent);
         let mut since = own.iter().next_back().filter(|span| span.is_ongoing())?.from;
         for other in self.groups_with(agent).filter(|other| *other != group) {
@@ -560,4 +557,4 @@ fn eras<T>(values: Option<&Dated<T>>) -> impl Iterator<Item = (Span, &T)> {
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+pub mod tests;

@@ -14,7 +14,7 @@ use crate::model::{Name, Wall};
 
 /// A kind of edit that changes the past.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum RevisionKind {
+pub enum RevisionKind {
     /// A target got its first group, to which its earlier history is then attributed.
     FirstGroup,
     GroupRenamed,
@@ -30,7 +30,7 @@ pub(crate) enum RevisionKind {
 
 /// The labels of the targets that each edit revised, by the time and the kind of the edit. The set
 /// omits targets that are outside the selection or forgotten, so it can be empty.
-pub(crate) type Revisions<'c> = BTreeMap<(Wall, RevisionKind), BTreeSet<&'c Name>>;
+pub type Revisions<'c> = BTreeMap<(Wall, RevisionKind), BTreeSet<&'c Name>>;
 
 /// A part of a target's history that an edit reassigned or hid.
 #[derive(Debug, Clone)]
@@ -51,7 +51,7 @@ impl Rewrite {
 
 impl Catalogue {
     /// Returns the stamp of the latest `remove --with-data`.
-    pub(crate) fn last_forgetting(&self) -> Option<Wall> {
+    pub fn last_forgetting(&self) -> Option<Wall> {
         let latest = self.entries.iter().rfind(|entry| {
             matches!(
                 entry.change,
@@ -62,7 +62,7 @@ impl Catalogue {
     }
 
     /// Returns whether the edits since `earlier` changed nothing that affects how records are evaluated.
-    pub(crate) fn evaluates_like(&self, earlier: &Catalogue) -> bool {
+    pub fn evaluates_like(&self, earlier: &Catalogue) -> bool {
         let Some(edits) = self.entries.strip_prefix(&earlier.entries[..]) else { return false };
         // Entries from the future move when the clock passes them.
         self.dated_for.until == earlier.dated_for.until
@@ -85,7 +85,7 @@ impl Catalogue {
     }
 
     /// Returns the edits after the end of `period` that changed it for `selection`.
-    pub(crate) fn revisions(&self, period: Span, selection: &Selection) -> Revisions<'_> {
+    pub fn revisions(&self, period: Span, selection: &Selection) -> Revisions<'_> {
         let mut revisions = Revisions::new();
         let windows = self.occurrences_for_revisions(period);
         let mut selected = Vec::new();

@@ -15,7 +15,7 @@ use crate::model::Wall;
 
 /// The contents of the catalogue's files.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct CatalogueFiles<T> {
+pub struct CatalogueFiles<T> {
     pub main: T,
     pub supplement: T,
 }
@@ -50,7 +50,7 @@ impl Catalogue {
     /// lines skipped in each file.
     ///
     /// `load_zone` returns the zone with a given name. A zone that it can't load behaves like UTC.
-    pub(crate) fn parse(
+    pub fn parse(
         files: CatalogueFiles<&[u8]>,
         now: Wall,
         mut load_zone: impl FnMut(&str) -> Option<Zone>,
@@ -68,7 +68,7 @@ impl Catalogue {
     }
 
     /// Serializes the catalogue.
-    pub(crate) fn to_files(&self) -> CatalogueFiles<String> {
+    pub fn to_files(&self) -> CatalogueFiles<String> {
         let mut files = CatalogueFiles::<String>::default();
         for entry in &self.entries {
             let storage = entry.change.storage();

@@ -15,7 +15,7 @@ use crate::model::Wall;
 
 impl Catalogue {
     /// Serializes the copy, which is empty if nothing can be pruned. Its first line identifies the catalogue.
-    pub(crate) fn superseded_text(&self) -> String {
+    pub fn superseded_text(&self) -> String {
         let (_, mut entries) = split_obsolete(&self.entries);
         entries.retain(|entry| !self.is_about_forgotten(entry));
         let start = start_of(&self.entries).filter(|_| !entries.is_empty());
@@ -37,7 +37,7 @@ impl Catalogue {
     }
 
     /// Adds the entries that only the `copy` has, unless it is that of another catalogue.
-    pub(crate) fn restored(
+    pub fn restored(
         self,
         copy: &[u8],
         now: Wall,

@@ -111,7 +111,7 @@ impl CatalogueTarget {
     }
 
     /// Returns the names that the target has had, oldest first and with repetitions.
-    pub(crate) fn names(&self) -> impl Iterator<Item = &Name> {
+    pub fn names(&self) -> impl Iterator<Item = &Name> {
         self.remembered().map(|version| &version.state.name)
     }
 
@@ -128,7 +128,7 @@ impl CatalogueTarget {
     }
 
     /// Returns the last title that the target had while it was in `group`.
-    pub(crate) fn title_in(&self, group: Option<&Name>) -> Option<&str> {
+    pub fn title_in(&self, group: Option<&Name>) -> Option<&str> {
         self.last_in(group).state.traits.title.as_deref()
     }
 
@@ -148,7 +148,7 @@ impl CatalogueTarget {
     }
 
     /// Returns the periods in which the target was paused. The last one is endless if it still is.
-    pub(crate) fn paused(&self) -> Spans {
+    pub fn paused(&self) -> Spans {
         let paused = self.versions.iter().filter(|version| version.state.traits.is_paused);
         Spans::new(paused.map(|version| version.span).collect())
     }
@@ -187,7 +187,7 @@ impl CatalogueTarget {
 
     /// Returns whether, by the time `at`, the target has had `address` only in other groups than its
     /// own. Failures at such an address concern another customer.
-    pub(crate) fn is_foreign_address(&self, address: &HostPort, at: Wall) -> bool {
+    pub fn is_foreign_address(&self, address: &HostPort, at: Wall) -> bool {
         let Some(group) = self.group_at(at) else { return false };
         // Later edits don't count, because they must not change a period that has ended.
         let (begun, _) = self.split_at(at);
@@ -198,7 +198,7 @@ impl CatalogueTarget {
 
     /// Returns when the target last moved to another group and a new address in one edit, ignoring
     /// edits after `until`.
-    pub(crate) fn relocated_by(&self, until: Wall) -> Option<Wall> {
+    pub fn relocated_by(&self, until: Wall) -> Option<Wall> {
         let relocation = self.versions.windows(2).rfind(|pair| {
             pair[1].span.from <= until
                 && pair[0].group != pair[1].group
@@ -208,7 +208,7 @@ impl CatalogueTarget {
     }
 
     /// Returns when the target's address last changed, if it ever has.
-    pub(crate) fn moved_at(&self) -> Option<Wall> {
+    pub fn moved_at(&self) -> Option<Wall> {
         let change =
             self.versions.windows(2).rfind(|pair| pair[0].state.address != pair[1].state.address);
         change.map(|pair| pair[1].span.from)
@@ -220,7 +220,7 @@ impl CatalogueTarget {
     }
 
     /// Returns the target's IP address over time, which is `None` while it has a host name.
-    pub(crate) fn literal_addresses(&self) -> Versioned<Option<IpAddr>> {
+    pub fn literal_addresses(&self) -> Versioned<Option<IpAddr>> {
         let literal = |version: &Version| version.state.address.literal().map(|addr| addr.ip());
         let mut earlier = Vec::new();
         for pair in self.versions.windows(2).filter(|pair| literal(&pair[0]) != literal(&pair[1])) {
@@ -231,7 +231,7 @@ impl CatalogueTarget {
 
     /// Returns whether the target's agents were only trying to find it at the time `at`, so that
     /// their failures say nothing about it.
-    pub(crate) fn is_on_trial_at(&self, at: Wall) -> bool {
+    pub fn is_on_trial_at(&self, at: Wall) -> bool {
         self.version_at(at).state.traits.is_trial
     }
 
@@ -247,7 +247,7 @@ impl CatalogueTarget {
     }
 
     /// Like [`CatalogueTarget::group_at`], but ignores a first group that the target got later.
-    pub(crate) fn configured_group_at(&self, at: Wall) -> Option<&Name> {
+    pub fn configured_group_at(&self, at: Wall) -> Option<&Name> {
         let version = self.version_at(at);
         version.state.traits.group.as_ref().and(version.group.as_ref())
     }

@@ -81,14 +81,14 @@ fn terms_at(history: &[(Wall, Terms)], at: Wall) -> Option<&Terms> {
 
 impl Catalogue {
     /// Returns whether `at` is before the upgrade from 0.3.0 or earlier, which recorded no terms.
-    pub(crate) fn predates_terms(&self, at: Wall) -> bool {
+    pub fn predates_terms(&self, at: Wall) -> bool {
         self.terms.fleet.first().is_none_or(|(first, _)| at < *first)
     }
 
     /// Returns when `month` ends for `group`, or for the fleet, and the zone at that time.
     ///
     /// A month ends as soon as it is over in the zone that is current, so no later edit moves its end.
-    pub(crate) fn month_end(&self, group: Option<&Name>, month: Month) -> (Wall, Zone) {
+    pub fn month_end(&self, group: Option<&Name>, month: Month) -> (Wall, Zone) {
         let edits = self.terms.fleet.iter().chain(self.terms.of_group(group));
         let edits: BTreeSet<Wall> = edits.map(|(at, _)| *at).collect();
         let end_after = |edit: Wall| {
@@ -106,7 +106,7 @@ impl Catalogue {
 
     /// Returns the goal of `group` for a period that begins at `from`: the one in force at that
     /// time, or else the first one that was set later.
-    pub(crate) fn group_goal(&self, group: &Name, from: Wall) -> Option<Goal> {
+    pub fn group_goal(&self, group: &Name, from: Wall) -> Option<Goal> {
         let edits = self.terms.of_group(Some(group)).iter().map(|(at, _)| *at);
         let mut times = once(from).chain(edits.filter(|at| *at > from));
         times.find_map(|at| self.terms.goal_at(Some(group), at))
@@ -114,7 +114,7 @@ impl Catalogue {
 
     /// Like [`Catalogue::group_goal`], for the time that `target` spent in `group`. The target's own
     /// goal takes precedence over that of the group.
-    pub(crate) fn goal(
+    pub fn goal(
         &self,
         target: &CatalogueTarget,
         group: Option<&Name>,

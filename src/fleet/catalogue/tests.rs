@@ -61,7 +61,7 @@ fn reloaded(catalogue: &Catalogue, now: Wall) -> Arc<Catalogue> {
     loaded
 }
 
-pub(crate) fn load(files: &CatalogueFiles<String>, now: Wall) -> Arc<Catalogue> {
+pub fn load(files: &CatalogueFiles<String>, now: Wall) -> Arc<Catalogue> {
     let files =
         CatalogueFiles { main: files.main.as_bytes(), supplement: files.supplement.as_bytes() };
     let (loaded, damaged) = Catalogue::parse(files, now, |_| None);

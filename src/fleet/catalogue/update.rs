@@ -33,7 +33,7 @@ pub(super) enum Subject<'e> {
 impl Catalogue {
     /// Returns a copy of the catalogue in which `fleet` takes effect at `now`. If the fleet has not
     /// changed, returns the same `Arc`.
-    pub(crate) fn updated(self: &Arc<Catalogue>, fleet: &Fleet, now: Wall) -> Arc<Catalogue> {
+    pub fn updated(self: &Arc<Catalogue>, fleet: &Fleet, now: Wall) -> Arc<Catalogue> {
         let identities = self.identify(fleet);
         let mut ids = Ids::with_capacity(fleet.targets.len());
         for (target, existing) in fleet.targets.iter().zip(&identities.known) {
@@ -233,7 +233,7 @@ impl Catalogue {
     /// - the data of each group or removed target that matches `patterns`;
     /// - the names of the matching groups, unless they are still in use;
     /// - the agent, group and receiver names in `names`, unless they are still in use.
-    pub(crate) fn forgetting(&self, patterns: &[Pattern], names: &[Name], now: Wall) -> Catalogue {
+    pub fn forgetting(&self, patterns: &[Pattern], names: &[Name], now: Wall) -> Catalogue {
         let mut changes = Vec::new();
         let (globs, exact): (Vec<&Pattern>, Vec<&Pattern>) =
             patterns.iter().partition(|pattern| pattern.as_str().contains('*'));
@@ -259,7 +259,7 @@ impl Catalogue {
 
     /// Returns a copy of the catalogue without the entries that became obsolete before `horizon`,
     /// or `None` if there is nothing to remove.
-    pub(crate) fn pruned(&self, horizon: Wall, now: Wall) -> Option<Catalogue> {
+    pub fn pruned(&self, horizon: Wall, now: Wall) -> Option<Catalogue> {
         let old_count = dates(&self.entries, now).partition_point(|at| *at < horizon);
         let (needed, obsolete) = split_obsolete(&self.entries[..old_count]);
         if obsolete.is_empty() {
@@ -275,7 +275,7 @@ impl Catalogue {
     ///
     /// This covers the rules, dependencies, maintenance windows and each agent's `anchors` (the
     /// targets that test its uplink).
-    pub(crate) fn with_current_rules(&self) -> Catalogue {
+    pub fn with_current_rules(&self) -> Catalogue {
         let mut catalogue = self.clone();
         for target in &mut catalogue.targets {
             target.rules = Arc::new(Versioned::new(target.rules.now, Vec::new()));

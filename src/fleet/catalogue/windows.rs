@@ -50,7 +50,7 @@ impl ListedWindow {
 
 /// A period in which a maintenance window applied to a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct MaintenancePeriod {
+pub struct MaintenancePeriod {
     pub span: Span,
     /// When the window was added to the fleet file, or `Wall(0)` if it was there from the start. If
     /// this is later than the start of `span`, the window was added retroactively.
@@ -61,7 +61,7 @@ pub(crate) struct MaintenancePeriod {
 
 /// The occurrences of maintenance windows within some period.
 #[derive(Default)]
-pub(crate) struct Occurrences<'c> {
+pub struct Occurrences<'c> {
     /// The windows that occur, in the order in which they were added.
     windows: Vec<(&'c ListedWindow, Vec<Span>)>,
     /// For each pattern without a wildcard, the indexes of the windows that list it. This saves
@@ -94,7 +94,7 @@ impl Catalogue {
 
     /// Returns the occurrences of all maintenance windows within `period`, up to `limit` per
     /// window.
-    pub(crate) fn occurrences(&self, period: Span, limit: usize) -> Occurrences<'_> {
+    pub fn occurrences(&self, period: Span, limit: usize) -> Occurrences<'_> {
         let mut occurrences = Occurrences::default();
         for known in self.windows.values() {
             occurrences.add(known, period, limit, known.corrected_at.is_none());
@@ -103,7 +103,7 @@ impl Catalogue {
     }
 
     /// Like [`Catalogue::occurrences`] followed by [`Occurrences::of`], but cheaper for one target.
-    pub(crate) fn maintenance_of(
+    pub fn maintenance_of(
         &self,
         target: &CatalogueTarget,
         period: Span,

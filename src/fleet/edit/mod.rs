@@ -27,25 +27,25 @@ use crate::config::unknown_keys::unknown_key_message;
 use crate::model::Name;
 use draft::Draft;
 
-pub(crate) use remove::Removed;
-pub(crate) use select::{Section, Selector, fail_on_problems};
-pub(crate) use show::{Change, SettingRow, describe_problem};
-pub(crate) use target::{is_target_key, may_hold_secret};
+pub use remove::Removed;
+pub use select::{Section, Selector, fail_on_problems};
+pub use show::{Change, SettingRow, describe_problem};
+pub use target::{is_target_key, may_hold_secret};
 
 /// A key and the value that a user typed for it. An empty value restores the default.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Setting {
+pub struct Setting {
     pub key: String,
     pub value: String,
 }
 
 impl Setting {
-    pub(crate) fn new(key: &str, value: &str) -> Setting {
+    pub fn new(key: &str, value: &str) -> Setting {
         Setting { key: key.to_string(), value: value.to_string() }
     }
 
     /// Parses words of the form `KEY=VALUE`.
-    pub(crate) fn parse_all(words: &[impl AsRef<str>]) -> Result<Vec<Setting>, String> {
+    pub fn parse_all(words: &[impl AsRef<str>]) -> Result<Vec<Setting>, String> {
         let mut settings: Vec<Setting> = Vec::new();
         for word in words {
             let Some((key, value)) = word.as_ref().split_once('=') else {
@@ -82,7 +82,7 @@ fn has_key(settings: &[Setting], key: &str) -> bool {
 }
 
 /// Returns a copy of `entry` with `settings` applied.
-pub(crate) fn with_settings<T: Entry>(entry: &T, settings: &[Setting]) -> Result<T, String> {
+pub fn with_settings<T: Entry>(entry: &T, settings: &[Setting]) -> Result<T, String> {
     Draft::of(entry).into_entry(settings)
 }
 

@@ -12,7 +12,7 @@ use crate::model::maintenance::Pattern;
 
 /// The entries that were removed from a fleet.
 #[derive(Default)]
-pub(crate) struct Removed {
+pub struct Removed {
     pub targets: Vec<FleetTarget>,
     pub others: Vec<Selector>,
     /// The removed agents that connect to the manager, which refuses them from now on.
@@ -21,7 +21,7 @@ pub(crate) struct Removed {
 
 impl Removed {
     /// Returns the entries as a user would name them.
-    pub(crate) fn names(&self) -> Vec<String> {
+    pub fn names(&self) -> Vec<String> {
         let targets = self.targets.iter().map(|target| target.name.to_string());
         targets.chain(self.others.iter().map(Selector::to_string)).collect()
     }

@@ -19,7 +19,7 @@ const LISTED_NAMES_MAX: usize = 8;
 
 words! {
     /// A part of the fleet file whose entries have the same keys.
-    pub(crate) enum Section {
+    pub enum Section {
         Target = "target",
         Agent = "agent",
         Alert = "alert",
@@ -40,7 +40,7 @@ impl Section {
 
 /// Names one entry of a fleet or, with `*`, several entries of a section.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Selector {
+pub struct Selector {
     pub section: Section,
     /// A name or pattern. A target can also be given by its address or as `group:NAME`, and a
     /// maintenance window is given by its position, which starts at 1.
@@ -48,11 +48,11 @@ pub(crate) struct Selector {
 }
 
 impl Selector {
-    pub(crate) fn new(section: Section, name: &str) -> Selector {
+    pub fn new(section: Section, name: &str) -> Selector {
         Selector { section, name: name.to_string() }
     }
 
-    pub(crate) fn fleet() -> Selector {
+    pub fn fleet() -> Selector {
         Selector::new(Section::Fleet, Section::Fleet.as_str())
     }
 
@@ -169,7 +169,7 @@ impl Fleet {
 }
 
 /// Fails if there are any problems, listing the first [`PROBLEMS_MAX`] and counting the rest.
-pub(crate) fn fail_on_problems(mut problems: Vec<String>) -> Result<(), String> {
+pub fn fail_on_problems(mut problems: Vec<String>) -> Result<(), String> {
     if problems.is_empty() {
         return Ok(());
     }

@@ -33,7 +33,7 @@ type Listing = Vec<(Selector, Vec<Setting>)>;
 
 /// One key of an entry.
 #[derive(Debug, Clone)]
-pub(crate) struct SettingRow {
+pub struct SettingRow {
     pub key: String,
     /// The value in effect, or `-` if there is none.
     pub value: String,
@@ -44,7 +44,7 @@ pub(crate) struct SettingRow {
 
 /// A key whose value an edit has changed. A value of `None` is the default.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Change {
+pub struct Change {
     /// The entry, under its name after the edit.
     pub entry: Selector,
     pub key: String,
@@ -289,7 +289,7 @@ fn key_changes(entry: &Selector, old: &[WrittenKey], new: &[WrittenKey]) -> Vec<
 
 /// Describes a problem of an edited fleet by the entry that has it. A position in `text` would be
 /// useless, because that text is never saved.
-pub(crate) fn describe_problem(text: &str, problem: &Problem) -> String {
+pub fn describe_problem(text: &str, problem: &Problem) -> String {
     let Problem { path, text: message, .. } = problem;
     match locate(text, path) {
         Some((entry, "")) => format!("{entry}: {message}"),

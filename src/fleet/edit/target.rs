@@ -16,14 +16,14 @@ const SCRIPT: &str = "script";
 const PRESET: &str = "preset";
 
 /// Returns whether `key` is a key of a probed target or of its preset.
-pub(crate) fn is_target_key(key: &str) -> bool {
+pub fn is_target_key(key: &str) -> bool {
     let (own, _) = Draft::default().read_keys::<FleetTarget>();
     let (options, _) = Draft::default().read_keys::<Preset>();
     own.contains(&key) || options.contains(&table_key(key))
 }
 
 /// Returns whether a target's `key` is part of what its probes send, which can include secrets.
-pub(crate) fn may_hold_secret(key: &str) -> bool {
+pub fn may_hold_secret(key: &str) -> bool {
     let (own, _) = Draft::default().read_keys::<FleetTarget>();
     !own.contains(&key) || key == SCRIPT || key == "address"
 }

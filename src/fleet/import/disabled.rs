@@ -7,7 +7,7 @@ use super::{Cell, Notes, Role, Row};
 
 /// What an import does with such rows.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum DisabledRows {
+pub enum DisabledRows {
     /// Their key is ignored like any other unknown one.
     Probe,
     Pause,

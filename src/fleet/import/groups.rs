@@ -79,7 +79,7 @@ fn key(text: &str) -> String {
 }
 
 /// Returns whether `host` may be a different device at each site.
-pub(crate) fn is_private(host: &Host) -> bool {
+pub fn is_private(host: &Host) -> bool {
     match host {
         Host::Ip(ip) => AddressScope::classify(*ip, |_| false) != AddressScope::Public,
         Host::Name(name) => {

@@ -14,7 +14,7 @@ use crate::model::{INTERVAL_MAX, INTERVAL_MIN};
 pub(super) const INTERVAL: &str = "interval";
 
 /// Returns whether `text` is meant as JSON, whether or not it is valid.
-pub(crate) fn is_json(text: &str) -> bool {
+pub fn is_json(text: &str) -> bool {
     text.trim_start().starts_with(['{', '['])
 }
 

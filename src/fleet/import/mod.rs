@@ -44,14 +44,14 @@ use heading::{Role, heads_names};
 use notes::Notes;
 use words::trim_markup;
 
-pub(crate) use disabled::DisabledRows;
-pub(crate) use groups::is_private;
-pub(crate) use json_keys::is_json;
-pub(crate) use table::is_header_row;
+pub use disabled::DisabledRows;
+pub use groups::is_private;
+pub use json_keys::is_json;
+pub use table::is_header_row;
 
 /// The reason of a row that names a host, but doesn't say how to check it.
-pub(crate) const NO_PORT: &str = "has no port";
-pub(crate) const USES_UDP: &str = "uses UDP, which can't be checked";
+pub const NO_PORT: &str = "has no port";
+pub const USES_UDP: &str = "uses UDP, which can't be checked";
 const NO_HOST: &str = "has no usable IP address or host name";
 /// The remedy for a format that can't be imported.
 const USE_LINES: &str = "list one host per line, such as router=10.0.0.1 or nas=10.0.0.7:445";
@@ -59,7 +59,7 @@ const USE_LINES: &str = "list one host per line, such as router=10.0.0.1 or nas=
 const ROW: &str = "a row";
 
 /// An address, and the script with which to probe it.
-pub(crate) type Check = (TargetAddress, Exchange);
+pub type Check = (TargetAddress, Exchange);
 
 /// A potential target that was found in an imported list.
 #[derive(Debug)]
@@ -81,7 +81,7 @@ impl Service {
     }
 
     /// Returns the host that the service checks, or that it names without a port.
-    pub(crate) fn host(&self) -> Option<Host> {
+    pub fn host(&self) -> Option<Host> {
         match &self.endpoint {
             Ok((address, _)) if !address.kind.is_heartbeat() => Some(address.endpoint.host.clone()),
             Err(SkipReason::Unsupported(NO_PORT)) => Some(Host::from(&*self.text)),
@@ -90,7 +90,7 @@ impl Service {
     }
 
     /// Returns the service for `NAME=ADDRESS`, where `name` may be empty.
-    pub(crate) fn with_name(name: &str, text: &str, check: Result<Check, String>) -> Service {
+    pub fn with_name(name: &str, text: &str, check: Result<Check, String>) -> Service {
         let names = if name.is_empty() { Vec::new() } else { vec![name.to_string()] };
         Service { names, ..Service::new(text, check.map_err(SkipReason::Unparsable)) }
     }
@@ -108,7 +108,7 @@ pub enum SkipReason {
 
 /// The result of an import.
 #[derive(Default)]
-pub(crate) struct List {
+pub struct List {
     pub services: Vec<Service>,
     pub traits: RowTraits,
     /// Lines that name the columns whose roles were guessed, and the headings that settle them.
@@ -118,7 +118,7 @@ pub(crate) struct List {
 
 /// What a list says about its rows besides their [`Service`]s.
 #[derive(Default)]
-pub(crate) struct RowTraits {
+pub struct RowTraits {
     /// The number of services, at the end, that are pinged only because they have no port.
     pub ping_count: usize,
     /// The names that say what a device is for, and so don't identify it.
@@ -130,7 +130,7 @@ pub(crate) struct RowTraits {
 
 /// When a list wants a service to be probed.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Schedule {
+pub struct Schedule {
     pub interval: Option<Duration>,
     pub is_paused: bool,
 }
@@ -257,12 +257,7 @@ pub fn parse_service_list(list: &str) -> Vec<Service> {
 /// # Errors
 ///
 /// Fails if the structure of the list is not understood.
-pub(crate) fn parse_list(text: &str, fleet: &Fleet, group: Option<&Name>) -> Result<List, String> {
-    parse_list_with(text, fleet, group, DisabledRows::Probe)
-}
-
-/// Like [`parse_list`], with a choice of what happens to the rows that the list has switched off.
-pub(crate) fn parse_list_with(
+pub fn parse_list(
     text: &str,
     fleet: &Fleet,
     group: Option<&Name>,

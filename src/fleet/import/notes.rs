@@ -23,7 +23,7 @@ pub(super) const SHARED_NAMES: &str = "shared names";
 
 /// The texts that each note names, by its subject.
 #[derive(Default)]
-pub(crate) struct Notes(BTreeMap<&'static str, BTreeSet<String>>);
+pub struct Notes(BTreeMap<&'static str, BTreeSet<String>>);
 
 impl Notes {
     pub(super) fn add(&mut self, subject: &'static str, text: &str) {

@@ -109,7 +109,7 @@ fn locate_lines(tables: &mut [Table], text: &str, outside: Surroundings) {
 }
 
 /// Returns whether `line` has the headings of a table.
-pub(crate) fn is_header_row(line: &str) -> bool {
+pub fn is_header_row(line: &str) -> bool {
     detect_separator(line) != ' ' && Header::parse(line, false).is_some()
 }
 

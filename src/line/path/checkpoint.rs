@@ -41,7 +41,7 @@ const FAR_ENDS_MAX: usize = 64;
 const TIME_MAX: u64 = 1 << 60;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Checkpoint {
+pub struct Checkpoint {
     threshold: LossThreshold,
     addresses: LineAddresses,
     settles_doubts: bool,

@@ -31,7 +31,7 @@ const MANAGER_HOST: u64 = 0;
 /// The smallest step of time.
 const TICK: Duration = Duration::from_micros(1);
 
-pub(crate) fn is_web_port(port: u16) -> bool {
+pub fn is_web_port(port: u16) -> bool {
     WEB_PORTS.contains(&port)
 }
 

@@ -20,7 +20,7 @@ const LOSSY_INTERRUPTION_MIN: Duration = Duration::from_secs(15);
 /// The monitor's conclusions about the LAN and the internet connection. This is
 /// [`crate::model::PathState`] with monotonic times.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Findings {
+pub struct Findings {
     pub lan: Option<Fault>,
     pub line: Option<Fault>,
     pub doubt: Option<Doubt<Mono>>,
@@ -62,7 +62,7 @@ impl Findings {
 /// A summary of the state of the agent's network. Any change to it must be sent to managers
 /// immediately.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct PathSummary {
+pub struct PathSummary {
     pub findings: Findings,
     /// Whether the agent has determined the state of its network since it started, or since its LAN
     /// returned.

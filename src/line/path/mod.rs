@@ -61,25 +61,25 @@ use crate::model::line::{HostPosition, LineAddresses, LineSettings};
 use crate::probe::hop::{HopPing, HopReply, Purpose};
 use addresses::AddressTracker;
 use blame::{Cause, Judge, Ruling};
-pub(crate) use checkpoint::Checkpoint;
+pub use checkpoint::Checkpoint;
 use checkpoint::{Saver, Situation};
 use checks::{Checks, Requests};
 use decision::{Cue, Transition};
 use evidence::{NetworkEvidence, Novelty, Reach, ReviewInput, Update};
-pub(crate) use far_ends::is_web_port;
+pub use far_ends::is_web_port;
 use findings::Reporter;
-pub(crate) use findings::{Findings, PathSummary};
+pub use findings::{Findings, PathSummary};
 use held::{HeldProbe, HeldResults};
-pub(crate) use observation::{Contact, Dialled, Observation, Response};
+pub use observation::{Contact, Dialled, Observation, Response};
 use provider::Sighting;
 use reference::Expectations;
 use sides::side_of;
-pub(crate) use state::Fault;
+pub use state::Fault;
 use state::{LINE, Part, Recovery, State};
 use surroundings::{Address, Surroundings};
 use throttled::Throttled;
 use trace::Tracer;
-pub(crate) use trace::{Subject, TracedPath};
+pub use trace::{Subject, TracedPath};
 
 /// Minimum time between reviews of the network's state, each of which takes time proportional to
 /// the number of targets.
@@ -90,7 +90,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// An action that the network monitor asks its caller to perform. Actions must be performed in
 /// order.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Action<T> {
+pub enum Action<T> {
     /// Store a result. `is_excused` is set if the LAN or the internet connection caused the
     /// failure.
     Record {
@@ -115,7 +115,7 @@ pub(crate) enum Action<T> {
 /// Monitors the agent's LAN and internet connection, to tell their failures from those of targets.
 /// `T` is a probe result.
 #[derive(Debug)]
-pub(crate) struct PathMonitor<T> {
+pub struct PathMonitor<T> {
     evidence: NetworkEvidence,
     state: State,
     /// See [`PathSummary::is_known`].

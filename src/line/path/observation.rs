@@ -8,7 +8,7 @@ use crate::probe::hop::HopReply;
 
 /// What the network monitor needs to know about a finished probe.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Observation {
+pub struct Observation {
     /// The target's index in the schedule.
     pub target: usize,
     /// The address that was probed, if there was one.
@@ -49,7 +49,7 @@ impl Observation {
 
 /// What a probe or a connection reveals about the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Response {
+pub enum Response {
     /// The host responded, even if only with a refusal.
     Answered,
     Unanswered,
@@ -59,7 +59,7 @@ pub(crate) enum Response {
 
 /// An exchange with a manager or a remote agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Contact {
+pub enum Contact {
     /// A session with a manager has begun, on a new connection.
     ManagerSession,
     ManagerMessage,
@@ -70,7 +70,7 @@ pub(crate) enum Contact {
 
 /// The outcome of an attempt to connect to a manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Dialled {
+pub enum Dialled {
     Accepted,
     Refused,
     Unanswered,

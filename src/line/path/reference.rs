@@ -57,7 +57,7 @@ const SEARCH_DELAY_MAX: Duration = Duration::from_secs(3600);
 /// How the routers are reached. This is saved so that an agent that restarts during an outage can
 /// still ping both.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Route {
+pub struct Route {
     pub outer_ttl: u64,
     /// Whether the route has a gateway that replies to pings.
     pub has_gateway: bool,

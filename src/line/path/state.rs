@@ -30,7 +30,7 @@ impl Part {
 
 /// A failure of the LAN or the line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Fault {
+pub struct Fault {
     pub since: Mono,
     pub evidence: PathEvidence,
 }

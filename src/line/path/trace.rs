@@ -21,7 +21,7 @@ const RETURNS_WITHIN: Duration = Duration::from_secs(60);
 
 /// The failure that a trace explains. The line sorts first, so it is traced first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Subject {
+pub enum Subject {
     Line,
     /// The target with this index.
     Target(usize),
@@ -29,7 +29,7 @@ pub(crate) enum Subject {
 
 /// A finished trace.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct TracedPath {
+pub struct TracedPath {
     /// The failures that were waiting for a trace to this destination.
     pub subjects: Vec<Subject>,
     pub destination: IpAddr,

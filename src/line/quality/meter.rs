@@ -41,7 +41,7 @@ const RETRANSMISSION_TOLERANCE_US: u64 = 200_000;
 /// What happened to the first packet of a probe. Later packets are ignored, because they are only
 /// sent after a loss.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum FirstPacket {
+pub enum FirstPacket {
     /// Contains the round-trip time in microseconds, unless it includes the server's work.
     Answered(Option<u64>),
     /// A handshake took this many microseconds, which is long enough for a retransmission.
@@ -65,13 +65,13 @@ impl FirstPacket {
 
 /// [`LineQuality`] with a monotonic time for the start of the degradation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Quality {
+pub struct Quality {
     pub figures: LineQuality,
     pub degraded: Option<Mono>,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct LineMeter {
+pub struct LineMeter {
     /// The shortest interval of any target, which a period without loss follows.
     shortest_interval: Duration,
     hosts: Hosts,

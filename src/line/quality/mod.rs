@@ -25,9 +25,9 @@ mod unanswered;
 mod usual;
 mod window;
 
-pub(crate) use meter::{FirstPacket, LineMeter, Quality};
-pub(crate) use symptoms::{Degradation, Episode};
-pub(crate) use usual::UsualLatency;
+pub use meter::{FirstPacket, LineMeter, Quality};
+pub use symptoms::{Degradation, Episode};
+pub use usual::UsualLatency;
 
 #[cfg(test)]
 mod tests;

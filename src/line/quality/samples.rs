@@ -61,27 +61,27 @@ pub(super) enum Fate {
 }
 
 impl Sample {
-    pub fn is_of_host(&self) -> bool {
+    pub(crate) fn is_of_host(&self) -> bool {
         HOSTS.contains(&self.point)
     }
 
-    pub fn is_echo(&self) -> bool {
+    pub(crate) fn is_echo(&self) -> bool {
         self.source == Source::Echo
     }
 
-    pub fn round_trip_us(&self) -> Option<u64> {
+    pub(crate) fn round_trip_us(&self) -> Option<u64> {
         match self.fate {
             Fate::Timed(us) => Some(us),
             Fate::Answered | Fate::Lost | Fate::Cut => None,
         }
     }
 
-    pub fn is_lost(&self) -> bool {
+    pub(crate) fn is_lost(&self) -> bool {
         self.fate == Fate::Lost
     }
 
     /// Returns whether the reply was lost or late.
-    pub fn is_missed(&self) -> bool {
+    pub(crate) fn is_missed(&self) -> bool {
         matches!(self.fate, Fate::Lost | Fate::Cut)
             || self.round_trip_us().is_some_and(|us| us > LATE_US)
     }

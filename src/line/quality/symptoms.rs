@@ -44,7 +44,7 @@ const SAMPLED_SYMPTOMS: [Symptom; 2] = [Symptom::Loss, Symptom::DropOuts];
 
 /// A symptom that has been found, and has not ended yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Episode {
+pub struct Episode {
     pub(super) condition: LineCondition,
     pub(super) sighting: Sighting,
 }
@@ -64,7 +64,7 @@ impl Episode {
 
 /// The form that an episode of heavy loss has in a checkpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Degradation {
+pub struct Degradation {
     pub since: Mono,
     pub place: LossPlace,
     pub lossy_at: Mono,

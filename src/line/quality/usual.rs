@@ -31,7 +31,7 @@ struct Baseline {
 object_fields!(Baseline: network, us <= US_MAX);
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct UsualLatency {
+pub struct UsualLatency {
     /// In the order in which they were learned.
     baselines: Vec<Baseline>,
     slow_minutes: u64,

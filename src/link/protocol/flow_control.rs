@@ -75,7 +75,7 @@ impl SendWindow {
 
     /// Returns how long the session's first records have been waiting for an acknowledgement, or zero
     /// once the peer is known to have received anything.
-    pub(crate) fn undelivered_for(&self, now: Mono) -> Duration {
+    pub fn undelivered_for(&self, now: Mono) -> Duration {
         let first = self.batches.front().filter(|_| self.arrived == 0);
         first.map_or(Duration::ZERO, |first| now.since(first.at))
     }
@@ -141,7 +141,7 @@ impl SendWindow {
     /// This is needed because a manager displays records at once, but acknowledges them only after
     /// its next fsync, or never if its disk has failed. Without window probes, the send window would
     /// stay full and that manager would stop getting new results.
-    pub(crate) fn start_probe(&mut self, now: Mono) -> bool {
+    pub fn start_probe(&mut self, now: Mono) -> bool {
         let (Some(oldest), Some(newest)) = (self.batches.front(), self.batches.back()) else {
             return false;
         };
@@ -154,7 +154,7 @@ impl SendWindow {
 
     /// Handles the peer's reply to a window probe, a request that is sent when acknowledgements
     /// stall. The reply proves that all data sent before the request has arrived.
-    pub(crate) fn end_probe(&mut self, now: Mono) {
+    pub fn end_probe(&mut self, now: Mono) {
         let Some((sent_at, batch)) = self.probe.take() else {
             return;
         };

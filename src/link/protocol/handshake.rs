@@ -40,7 +40,7 @@ pub struct Refusal {
     pub text: String,
     /// The message to send to the peer, if any.
     pub reply: Option<String>,
-    pub(crate) kind: ErrorKind,
+    pub kind: ErrorKind,
 }
 
 impl Refusal {
@@ -61,7 +61,7 @@ impl Refusal {
     }
 
     /// Classifies the text of a `bye` message that the peer sent during the handshake.
-    pub(crate) fn from_peer(text: &str) -> Refusal {
+    pub fn from_peer(text: &str) -> Refusal {
         let kind = if text == AUTHENTICATION_FAILED {
             ErrorKind::AuthenticationFailed
         } else {
@@ -147,7 +147,7 @@ pub struct Secrets {
     /// becomes that agent's permanent key.
     pub session_secret: [u8; 32],
     /// The IP address at this end of the connection, which an agent reports in its hello.
-    pub(crate) own_addr: Option<IpAddr>,
+    pub own_addr: Option<IpAddr>,
     pub sealer: CipherState,
     pub opener: CipherState,
     opening: Opening,

@@ -5,7 +5,7 @@
 //! channel puts them into the `compact` form. Unknown keys are ignored, but an unknown message ends
 //! the session. `docs/inside/protocol.md` specifies the protocol.
 
-pub(crate) mod compact;
+pub mod compact;
 pub mod encryption;
 pub mod flow_control;
 pub mod handshake;
@@ -49,9 +49,9 @@ pub const PROBLEMS_MAX: usize = crate::config::PROBLEMS_MAX + 1;
 pub const NOW_TARGETS_MAX: usize = 50;
 /// Maximum number of targets in [`Status::stale`], the list of targets that are probed at cached
 /// addresses. This keeps a status message within the protocol's line length limit.
-pub(crate) const STALE_TARGETS_MAX: usize = 50;
+pub const STALE_TARGETS_MAX: usize = 50;
 /// Maximum number of latencies in [`Message::SlowLimits`], so that it fits in a line.
-pub(crate) const SLOW_LIMITS_MAX: usize = 1_000;
+pub const SLOW_LIMITS_MAX: usize = 1_000;
 
 /// Time limit for the handshake, in seconds.
 pub const HANDSHAKE_TIMEOUT_S: u64 = 5;
@@ -106,11 +106,11 @@ pub struct ProvenHello {
     pub capabilities: Option<Capabilities>,
     /// The local IP address of the agent's end of the connection, which lets the manager detect
     /// NAT. Managers and older agents do not send this field.
-    pub(crate) addr: Option<IpAddr>,
+    pub addr: Option<IpAddr>,
     /// Whether the sender is a manager that reads the [`compact`] form.
-    pub(crate) compact: bool,
+    pub compact: bool,
     /// Whether the sender is a manager that takes a blank line as a keepalive, and answers with one.
-    pub(crate) blanks: bool,
+    pub blanks: bool,
     /// The sender's long-term X25519 public key, from which its ID is derived.
     pub public: [u8; 32],
     pub proof: [u8; 32],

@@ -30,7 +30,7 @@ impl Message {
     }
 
     /// Returns the keepalives with which a manager sends the latest check-ins that it knows.
-    pub(crate) fn check_in_lines(check_ins: &[KnownCheckIn], at: Wall) -> String {
+    pub fn check_in_lines(check_ins: &[KnownCheckIn], at: Wall) -> String {
         let line = |part: &[KnownCheckIn]| {
             json::document(|o| {
                 o.str("msg", "beat").field("at", &at).field("check_ins", &part.to_vec());
@@ -40,7 +40,7 @@ impl Message {
     }
 
     /// Returns the check-ins in the line of a manager's keepalive.
-    pub(crate) fn parse_check_ins(line: &[u8]) -> Result<Vec<KnownCheckIn>, String> {
+    pub fn parse_check_ins(line: &[u8]) -> Result<Vec<KnownCheckIn>, String> {
         let value = json::parse(line).map_err(|error| format!("not JSON: {error}"))?;
         Ok(value.field::<Option<_>>("check_ins")?.unwrap_or_default())
     }

@@ -16,7 +16,7 @@ use crate::manager::evaluate::clock_step::ClockStep;
 use crate::manager::shared::Shared;
 use crate::model::alert::{AlertRule, Notification, Subject, TimedCondition};
 use crate::model::{Mono, Name, Wall};
-use crate::net::delivery::{Attempt, Receipt, deliver_with, prefetch_server};
+use crate::net::delivery::{Attempt, Receipt, deliver, prefetch_server};
 use crate::net::http::{DeliveryError, Dialer};
 use crate::sys::files::StateFile;
 use crate::sys::notifier::Notifier;
@@ -67,7 +67,7 @@ impl Receivers {
             }
             let running = Running::load(manager, rule.clone(), selection.clone())?;
             let is_renamed =
-                |old: &Receiver| old.rule.way == rule.way && old.rule.targets == rule.targets;
+                |old: &Receiver| old.rule.method == rule.method && old.rule.targets == rule.targets;
             if let Some(index) = former.iter().position(is_renamed) {
                 let state = former.remove(index).state;
                 running.save(manager, &state);
@@ -84,7 +84,7 @@ impl Receivers {
     }
 
     /// Updates a receiver's delivery status with the result of `alert test`.
-    pub(crate) fn record_test(
+    pub fn record_test(
         &self,
         manager: &Shared,
         attempt: &Attempt,
@@ -117,12 +117,7 @@ impl Receivers {
             .collect()
     }
 
-    /// Shifts all stored times after the manager's clock was stepped by `by_ms` milliseconds.
-    pub fn move_times(&self, by_ms: i64) {
-        self.follow_clock_step(ClockStep { since: Wall(0), by_ms });
-    }
-
-    pub(crate) fn follow_clock_step(&self, step: ClockStep) {
+    pub fn follow_clock_step(&self, step: ClockStep) {
         for running in self.running().values() {
             lock(&running.receiver).follow_clock_step(step);
             running.notifier.notify();
@@ -167,7 +162,7 @@ impl Running {
         let send = |rule: &AlertRule, attempt: &Attempt| {
             let mut dialer = Dialer::new(&manager.resolver);
             dialer.is_offline = lock(&self.receiver).is_offline;
-            deliver_with(&dialer, rule, attempt, &manager.fleet().base)
+            deliver(&dialer, rule, attempt, &manager.fleet().base)
         };
         let mut save_at = clock::mono();
         self.follow_server(manager, &mut save_at);

@@ -6,7 +6,7 @@ use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 
 /// The last announced condition of a target, certificate or agent, if there is one.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Announced(pub Option<TimedCondition>);
+pub struct Announced(pub Option<TimedCondition>);
 
 times!(Announced: 0);
 

@@ -20,7 +20,7 @@ use crate::model::{Name, Wall};
 use crate::probe::schedule::FIRST_PROBE_WITHIN;
 
 /// The status text for an agent that has reconnected but delivers no results.
-pub(crate) const NOT_DELIVERING: &str = "connects, but its results do not arrive";
+pub const NOT_DELIVERING: &str = "connects, but its results do not arrive";
 /// Maximum number of reasons that are listed for why an agent can't check its targets.
 const NOTES_MAX: usize = 3;
 
@@ -30,24 +30,24 @@ static NO_AGENT: LazyLock<Name> = LazyLock::new(|| alert::NO_AGENT.parse().expec
 /// The reason why one agent can't tell whether an unmuted target is up or down.
 #[derive(Debug, Clone, Copy)]
 pub struct BlindSpot<'a> {
-    pub(crate) target: &'a Name,
-    pub(crate) agent: &'a Name,
-    pub(crate) cause: Blindness,
+    pub target: &'a Name,
+    pub agent: &'a Name,
+    pub cause: Blindness,
     /// Describes why the agent can't check the target. It may contain untrusted text.
-    pub(crate) reason: &'a str,
+    pub reason: &'a str,
     /// When the target's state became stale (no recent results) or unknown.
-    pub(crate) since: Wall,
+    pub since: Wall,
     /// The earliest time at which the problem may be reported. By then, every agent that probes the
     /// target has used up its grace period for delivering a result.
-    pub(crate) due: Wall,
+    pub due: Wall,
     /// When the target was added, last unmuted or last had a conclusive result, whichever is
     /// latest. Any notification sent before this time was about an earlier failure to check the
     /// target, not the current one.
-    pub(crate) fine_at: Wall,
+    pub fine_at: Wall,
     /// Whether the target can't be checked because of a problem that is already reported for the
     /// agent itself, such as a disconnection or an uplink outage.
-    pub(crate) is_explained: bool,
-    pub(crate) is_ungrouped_at_silenced_site: bool,
+    pub is_explained: bool,
+    pub is_ungrouped_at_silenced_site: bool,
 }
 
 /// Whether the manager can tell what state a target is in.
@@ -190,7 +190,7 @@ impl Board {
 
     /// Returns the unmuted targets whose state is stale or unknown because `agent` can't check
     /// them.
-    pub(crate) fn lost_targets_of(&self, agent: &Name) -> Vec<&Name> {
+    pub fn lost_targets_of(&self, agent: &Name) -> Vec<&Name> {
         let spots = self.blind_spots().into_iter().filter(|spot| spot.agent == agent);
         spots.map(|spot| spot.target).collect()
     }

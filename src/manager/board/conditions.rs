@@ -61,8 +61,6 @@ pub trait AlertSource {
 
     /// Returns whether the subject is a target that is currently responding.
     fn is_responding(&self, subject: &Subject) -> bool;
-    /// Returns whether the fleet has a target with this name.
-    fn has_target(&self, name: &Name) -> bool;
     /// Returns whether the fleet has an agent with this name.
     fn has_agent(&self, name: &Name) -> bool {
         self.fact(&Subject::Agent(name.clone())).is_none_or(|is| is.condition != Condition::Gone)
@@ -125,7 +123,7 @@ pub struct BoardView<'b> {
 }
 
 /// Puts changes into words. [`crate::manager::wording`] implements this, so the board needn't know how.
-pub(crate) trait Wording {
+pub trait Wording {
     /// Returns the text for the event log, which also says why a target is muted.
     fn log_line(&self, change: &Change) -> String;
     /// See [`AlertSource::event_for`].
@@ -139,17 +137,17 @@ pub(crate) trait Wording {
 /// The type is `pub` only because a public trait returns it. Other crates can neither name nor read it.
 #[derive(Debug, Clone, Copy)]
 pub struct SiteReach {
-    pub(crate) verdict: Verdict,
+    pub verdict: Verdict,
     /// When the latest of their ongoing losses was announced.
-    pub(crate) lost_at: Option<Wall>,
+    pub lost_at: Option<Wall>,
     /// When one of them was last found to have regained it.
-    pub(crate) regained_at: Option<Wall>,
+    pub regained_at: Option<Wall>,
 }
 
 impl Board {
     /// Returns whether a target or a site is down or can't be observed. A target fails with its
     /// sites, whatever its last result was. Returns `None` while it is paused or has yet to check in.
-    pub(crate) fn is_failing(&self, subject: &Subject) -> Option<bool> {
+    pub fn is_failing(&self, subject: &Subject) -> Option<bool> {
         let rows = &self.rows;
         match self.find_subject(subject) {
             Some(SubjectIndex::Agent(agent)) => Some(self.agents[agent].is_down()),
@@ -206,10 +204,6 @@ impl AlertSource for BoardView<'_> {
         };
         self.board.rows.is_responding(target) == Some(true)
             && self.board.targets[target].vote_expires_at.is_none()
-    }
-
-    fn has_target(&self, name: &Name) -> bool {
-        self.board.rows.find_target(name).is_some()
     }
 
     fn has_agent(&self, name: &Name) -> bool {

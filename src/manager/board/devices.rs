@@ -15,7 +15,7 @@ use crate::model::Name;
 
 /// The devices of all sites.
 #[derive(Debug, Default)]
-pub(crate) struct Devices {
+pub struct Devices {
     agents_by_target: HashMap<Name, Name>,
 }
 
@@ -27,7 +27,7 @@ impl Devices {
 }
 
 impl Board {
-    pub(crate) fn devices(&self, fleet: &Fleet) -> Devices {
+    pub fn devices(&self, fleet: &Fleet) -> Devices {
         let mut agents_by_group = HashMap::new();
         for agent in fleet.groups.iter().flat_map(|group| &group.agents) {
             agents_by_group.extend(fleet.own_group(agent).map(|group| (group, agent)));
@@ -47,7 +47,7 @@ impl Board {
 
     /// Returns which of the sites that probe `target` has it in its LAN. Of several agents in one LAN,
     /// the manager's own comes first.
-    pub(crate) fn whereabouts(&self, target: &FleetTarget) -> Whereabouts<'_> {
+    pub fn whereabouts(&self, target: &FleetTarget) -> Whereabouts<'_> {
         if target.group.is_some() || target.kind.is_heartbeat() {
             return Whereabouts::Elsewhere;
         }
@@ -82,7 +82,7 @@ impl Board {
 }
 
 /// Returns whether `ip` is on the host or in the LAN of an agent, whose `lans` may not be known.
-pub(crate) fn is_in_lan(ip: IpAddr, lans: Option<&Lans>) -> bool {
+pub fn is_in_lan(ip: IpAddr, lans: Option<&Lans>) -> bool {
     if !AddressScope::is_public(ip) {
         return !lans.is_some_and(|lans| lans.exclude(ip));
     }

@@ -19,7 +19,7 @@ const EVENT_LEN_MAX: usize = 2_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
     /// The sequence number, starting at 1.
-    pub no: u64,
+    pub seq: u64,
     /// When the manager emitted the event.
     pub at: Wall,
     /// A one-line description. It may contain untrusted text and must be escaped for display.
@@ -28,7 +28,7 @@ pub struct Event {
     pub change: Option<Change>,
 }
 
-object_fields!(Event: no, at, text, change);
+object_fields!(Event: seq as "no", at, text, change);
 
 /// The most recent events, oldest first.
 #[derive(Debug, Default)]
@@ -37,18 +37,18 @@ pub(super) struct EventLog(pub Vec<Arc<Event>>);
 impl EventLog {
     /// Returns the sequence number of the last event, or 0 if there is none.
     pub fn last_no(&self) -> u64 {
-        self.0.last().map_or(0, |event| event.no)
+        self.0.last().map_or(0, |event| event.seq)
     }
 
     /// Returns the events with a sequence number greater than `no`, oldest first.
     pub fn after(&self, no: u64) -> Vec<Arc<Event>> {
-        self.0[self.0.partition_point(|event| event.no <= no)..].to_vec()
+        self.0[self.0.partition_point(|event| event.seq <= no)..].to_vec()
     }
 
     pub fn push(&mut self, text: &str, change: Option<Change>, at: Wall) {
         let no = self.last_no() + 1;
         let text = truncate(text, EVENT_LEN_MAX).to_string();
-        self.0.push(Arc::new(Event { no, at, text, change }));
+        self.0.push(Arc::new(Event { seq: no, at, text, change }));
         keep_latest(&mut self.0, EVENTS_MAX);
     }
 
@@ -60,7 +60,7 @@ impl EventLog {
             !Name::mentioned_in(&event.text).any(|name| catalogue.has_forgotten(&name, event.at))
         });
         // Keep the last number in use, or readers would skip the next events.
-        if self.last_no() != last.no {
+        if self.last_no() != last.seq {
             let text = "events about removed data were deleted".to_string();
             self.0.push(Arc::new(Event { text, change: None, ..*last }));
         }
@@ -79,7 +79,7 @@ mod tests {
             log.push(&"x".repeat(EVENT_LEN_MAX + 1), None, Wall(1));
         }
         let events = log.after(0);
-        assert_eq!((events.len(), events[0].no), (EVENTS_MAX, 2));
+        assert_eq!((events.len(), events[0].seq), (EVENTS_MAX, 2));
         assert_eq!(events[0].text.len(), EVENT_LEN_MAX);
         assert_eq!(log.after(log.last_no() - 1).len(), 1);
     }
@@ -93,7 +93,7 @@ mod tests {
         }
         log.drop_forgotten(&catalogue);
         let events = log.after(0);
-        let left: Vec<_> = events.iter().map(|event| (event.no, &*event.text)).collect();
+        let left: Vec<_> = events.iter().map(|event| (event.seq, &*event.text)).collect();
         assert_eq!(left, [(2, "pilot up from hub"), (3, "events about removed data were deleted")]);
     }
 
@@ -103,6 +103,6 @@ mod tests {
             r#"{"no":1,"at":9,"kind":"up","text":"it is so","target":"web","agent":"attic"}"#;
         let event = Event::read(&json::parse(line.as_bytes()).unwrap());
         let text = "it is so".to_string();
-        assert_eq!(event, Ok(Event { no: 1, at: Wall(9), text, change: None }));
+        assert_eq!(event, Ok(Event { seq: 1, at: Wall(9), text, change: None }));
     }
 }

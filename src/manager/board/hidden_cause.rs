@@ -53,12 +53,7 @@ impl Board {
     }
 
     /// Returns when the outage of `target` that counts `since` that time began for `audience`.
-    pub(crate) fn visible_start(
-        &self,
-        target: TargetNo,
-        since: Wall,
-        audience: &Selection,
-    ) -> Wall {
+    pub fn visible_start(&self, target: TargetNo, since: Wall, audience: &Selection) -> Wall {
         let dependencies = self.rows.layout().ancestors(target);
         if dependencies.iter().any(|it| audience.has_target(&self.targets[*it].name)) {
             return since;

@@ -8,7 +8,7 @@ use crate::model::{Name, Wall};
 
 /// The saved past of one of an agent's rows.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct RowMemory {
+pub struct RowMemory {
     pub id: TargetId,
     /// The first success. It is saved only for a target that is at some agent's own address.
     pub reached_at: Option<Wall>,
@@ -19,7 +19,7 @@ object_fields!(RowMemory: id, reached_at, trust or TrustHistory::default());
 
 impl Board {
     /// Returns the memories of those rows of `agent` that have any.
-    pub(crate) fn row_memories(&self, agent: &Name) -> Vec<RowMemory> {
+    pub fn row_memories(&self, agent: &Name) -> Vec<RowMemory> {
         let Some(agent) = self.agents.find(agent) else { return Vec::new() };
         let mut memories = Vec::new();
         for &no in self.rows.layout().rows_of_agent(agent) {
@@ -40,7 +40,7 @@ impl Board {
     }
 
     /// Adds the saved `memories` to what the replay of the history of `agent` has shown.
-    pub(crate) fn restore_memories(&mut self, agent: &Name, memories: &[RowMemory]) {
+    pub fn restore_memories(&mut self, agent: &Name, memories: &[RowMemory]) {
         let Some(agent) = self.agents.find(agent) else { return };
         for memory in memories {
             let target = self.catalogue.by_id(memory.id);

@@ -68,32 +68,31 @@ use crate::model::{Epoch, Id, Name, Wall};
 pub use crate::manager::evaluate::health::State;
 pub use crate::model::alert::{Condition, TimedCondition};
 use agents::Agents;
-pub(crate) use agents::{AWAY_AFTER, LiveAgent, Origin};
+pub use agents::{AWAY_AFTER, LiveAgent, Origin};
 pub use agents::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
-pub(crate) use blind_spots::{BlindSpot, NOT_DELIVERING, Visibility};
+pub use blind_spots::{BlindSpot, NOT_DELIVERING, Visibility};
 pub use conditions::{AlertSource, BoardView};
-pub(crate) use conditions::{SiteReach, Wording};
-pub(crate) use devices::{Devices, is_in_lan};
+pub use conditions::{SiteReach, Wording};
+pub use devices::{Devices, is_in_lan};
 pub use event::Event;
 use event::EventLog;
-pub(crate) use memory::RowMemory;
-pub(crate) use perspective::Perspective;
-pub(crate) use restart::{Replay, StoredAgent};
+pub use memory::RowMemory;
+pub use perspective::Perspective;
+pub use restart::{Replay, StoredAgent};
 use result_flow::ResultFlow;
 pub use rows::RowState;
-pub(crate) use rows::{LiveRow, Role, Rows, latest_failure, latest_result};
-pub(crate) use saved::SiteLoss;
+pub use rows::{LiveRow, Role, Rows, latest_failure, latest_result};
+pub use saved::SiteLoss;
 pub use saved::{FinishedOutage, SavedAnnouncements};
-pub(crate) use shared_agent::{VisibleTrouble, visible_problem, visible_trouble};
+pub use shared_agent::{VisibleTrouble, visible_problem, visible_trouble};
 pub use snapshot::{
     AgentStatus, MIN_DISCONNECTED_TIME, OverallStatus, RowStatus, Snapshot, TargetStatus,
 };
 use stops::Stops;
-pub(crate) use subject::SubjectIndex;
-pub use targets::PARTIAL_OUTAGE_DELAY;
-pub(crate) use targets::rows_with_other_certificate;
+pub use subject::SubjectIndex;
+pub use targets::rows_with_other_certificate;
 use targets::{Round, TargetEvidence, Targets};
-pub(crate) use titles::Names;
+pub use titles::Names;
 use titles::Titles;
 use unassigned::Unassigned;
 use unwatched::{Unwatched, checks_with_problems};
@@ -130,7 +129,7 @@ pub struct Board {
     /// The sites that were members of a silence in that round.
     muted_sites: Vec<Pattern>,
     /// When the first fleet was applied, or zero if none has been applied yet.
-    pub(crate) started_at: Wall,
+    pub started_at: Wall,
     /// Pauses evaluation, so that nothing is decided from a partly replayed history.
     pub is_loading_history: bool,
     /// The condition of each alert receiver and export, or `None` if it is unknown. The string
@@ -141,7 +140,7 @@ pub struct Board {
     pub storing_manager: Option<Name>,
     /// Whether [`Board::saved_announcements`] is due to be saved although there is no new event, as
     /// after a clock step, or a change in the parts of outages that don't count as downtime.
-    pub(crate) has_unsaved_times: bool,
+    pub has_unsaved_times: bool,
 }
 
 times!(Board: rows, agents, targets, unassigned, unwatched, results, started_at; events, minor, zones, titles,
@@ -151,7 +150,7 @@ times!(Board: rows, agents, targets, unassigned, unwatched, results, started_at;
 /// Setup, saving and restoring.
 impl Board {
     /// Creates a board for a replay of stored history.
-    pub(crate) fn for_rehearsal() -> Board {
+    pub fn for_rehearsal() -> Board {
         let mut board = Board::default();
         board.agents.is_rehearsal = true;
         board
@@ -181,7 +180,7 @@ impl Board {
 
     /// Marks the records so far as evaluated, unless an outage in them may be unrecorded yet. Call
     /// this before [`Board::saved_announcements`].
-    pub(crate) fn mark_evaluated(&mut self, now: Wall) {
+    pub fn mark_evaluated(&mut self, now: Wall) {
         let is_pending = self.is_resuming || self.has_changes();
         if !is_pending && !self.targets.awaits_backlog(self.evidence(), now) {
             self.agents.mark_evaluated();
@@ -248,7 +247,7 @@ impl Board {
 
     /// Returns whether older results of `agent` may have yet to arrive or to be searched for outages,
     /// so that a restart must replay them. Returns `None` while the agent is disconnected.
-    pub(crate) fn has_backlog(&self, agent: &Name, now: Wall) -> Option<bool> {
+    pub fn has_backlog(&self, agent: &Name, now: Wall) -> Option<bool> {
         let agent = self.agents.get(agent).filter(|agent| agent.is_connected())?;
         let is_waiting = self.targets.awaits_backlog(self.evidence(), now);
         Some(is_waiting || agent.history.has_open_absence() || !agent.has_caught_up(now))
@@ -285,7 +284,7 @@ impl Board {
     /// Rewinds the agent's last received sequence number in `epoch` to `seq`. This is needed after
     /// an agent is restored from a snapshot, because its new results would otherwise be ignored as
     /// outdated.
-    pub(crate) fn rewind(&mut self, name: &Name, epoch: Epoch, seq: u64) {
+    pub fn rewind(&mut self, name: &Name, epoch: Epoch, seq: u64) {
         let Some(LiveAgent { newest: Some((known, newest)), .. }) = self.agents.get_mut(name)
         else {
             return;
@@ -407,13 +406,13 @@ impl Board {
 
     /// Returns the agents that should now be told that they are wrong to suspect an internet
     /// outage. Call this in every evaluation round.
-    pub(crate) fn overrule_guesses(&mut self, now: Wall) -> Vec<Name> {
+    pub fn overrule_guesses(&mut self, now: Wall) -> Vec<Name> {
         self.agents.overrule_guesses(&self.rows, now)
     }
 
     /// Returns the agents whose next results an alert is waiting for: those that probe a failed
     /// target's dependencies, or the targets of an agent that doubts its line.
-    pub(crate) fn awaited_agents(&self) -> BTreeSet<Name> {
+    pub fn awaited_agents(&self) -> BTreeSet<Name> {
         /// A few results settle a question, and asking hundreds of sites would cost each of them traffic.
         const AGENTS_PER_TARGET_MAX: usize = 8;
         let rows = &self.rows;
@@ -427,12 +426,12 @@ impl Board {
 
     /// Returns the period of the agent's latest disconnection, if it is assumed to be an outage at
     /// the agent's location that no record explains. Each disconnection is returned only once.
-    pub(crate) fn take_unexplained_absence(&mut self, agent: &Name) -> Option<Span> {
+    pub fn take_unexplained_absence(&mut self, agent: &Name) -> Option<Span> {
         self.agents.get_mut(agent)?.history.unsaved.take()
     }
 
     /// Returns all verdicts on an agent's doubts, if they have changed since the last call.
-    pub(crate) fn take_changed_verdicts(&mut self, agent: &Name) -> Option<Vec<Verdict>> {
+    pub fn take_changed_verdicts(&mut self, agent: &Name) -> Option<Vec<Verdict>> {
         self.agents.get_mut(agent)?.history.doubts.take_changed()
     }
 
@@ -561,7 +560,7 @@ impl Board {
 impl Board {
     /// Returns an `[agent name, warning]` pair for each agent whose latest probe of `target`
     /// succeeded with a warning. The warnings must be escaped for display.
-    pub(crate) fn notes_of(&self, target: &Name) -> Vec<[String; 2]> {
+    pub fn notes_of(&self, target: &Name) -> Vec<[String; 2]> {
         let mut notes = Vec::new();
         for row in self.rows_named(target).map(|row| &self.rows[row]) {
             if let Some(note) = row.note.as_ref().filter(|_| row.last_probe_succeeded()) {
@@ -590,7 +589,7 @@ impl Board {
     }
 
     /// Returns the outage of a target or site that the manager last learned had ended.
-    pub(crate) fn last_finished_outage(&self, subject: &Subject) -> Option<FinishedOutage> {
+    pub fn last_finished_outage(&self, subject: &Subject) -> Option<FinishedOutage> {
         match subject {
             Subject::Target(name) => self.ended(name).pop(),
             Subject::Agent(name) => self.agents.get(name)?.site.last_outage(),
@@ -600,21 +599,21 @@ impl Board {
 
     /// Returns how many milliseconds of `span` don't count as downtime for `target`, because its
     /// state was unknown or it was in a maintenance window that is excluded from uptime.
-    pub(crate) fn uncounted_ms(&self, target: &Name, span: Span) -> u64 {
+    pub fn uncounted_ms(&self, target: &Name, span: Span) -> u64 {
         self.rows
             .find_target(target)
             .map_or(0, |target| self.targets[target].gaps.uncounted_ms(span))
     }
 
     /// Returns the dependency that the alert about `subject` waits for, if any.
-    pub(crate) fn awaited_dependency(&self, subject: &Subject) -> Option<&Name> {
+    pub fn awaited_dependency(&self, subject: &Subject) -> Option<&Name> {
         let SubjectIndex::Target(target) = self.find_subject(subject)? else { return None };
         self.targets[target].awaited.as_ref()
     }
 
     /// Returns the recent outages and other periods of an agent's site, or `None` if there is no such
     /// agent. An ongoing disconnection is not included, nor are the manager's own stops.
-    pub(crate) fn site_timeline(&self, agent: &Name) -> Option<&SiteTimeline> {
+    pub fn site_timeline(&self, agent: &Name) -> Option<&SiteTimeline> {
         Some(&self.agents.get(agent)?.history.timeline)
     }
 
@@ -635,11 +634,11 @@ impl Board {
         self.targets.all().len()
     }
 
-    pub(crate) fn agent_count(&self) -> usize {
+    pub fn agent_count(&self) -> usize {
         self.agents.all().len()
     }
 
-    pub(crate) fn has_connected_agent(&self) -> bool {
+    pub fn has_connected_agent(&self) -> bool {
         self.agents.iter().any(LiveAgent::is_connected)
     }
 

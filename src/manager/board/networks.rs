@@ -13,12 +13,7 @@ use crate::model::{FailureKind, Name};
 
 impl Board {
     /// Returns what `agent` has seen of `target`. `lans` are the manager's LANs, if they are known.
-    pub(crate) fn sighting(
-        &self,
-        target: &FleetTarget,
-        agent: &Name,
-        lans: Option<&[Cidr]>,
-    ) -> Sighting {
+    pub fn sighting(&self, target: &FleetTarget, agent: &Name, lans: Option<&[Cidr]>) -> Sighting {
         let Some(live) = self.agents.get(agent) else { return Sighting::default() };
         let location = match live.origin() {
             Some(origin) if target.is_on_loopback() => Some(origin.host()),
@@ -44,7 +39,7 @@ impl Board {
     }
 
     /// Returns a number that changes when a [`Board::sighting`] of a private address does.
-    pub(crate) fn answers_digest(&self) -> u64 {
+    pub fn answers_digest(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         for agent in self.agents.iter() {
             (agent.origin(), agent.is_connected(), is_revoked(agent)).hash(&mut hasher);
@@ -59,17 +54,17 @@ impl Board {
     }
 
     /// Returns where `agent` is, if that is known. `lans` are the manager's LANs.
-    pub(crate) fn location(&self, agent: &Name, lans: Option<&[Cidr]>) -> Option<Location> {
+    pub fn location(&self, agent: &Name, lans: Option<&[Cidr]>) -> Option<Location> {
         location(self.agents.get(agent)?, lans)
     }
 
     /// Returns whether `agent` connects from the manager's host, if that is known.
-    pub(crate) fn is_on_own_host(&self, agent: &Name) -> Option<bool> {
+    pub fn is_on_own_host(&self, agent: &Name) -> Option<bool> {
         Some(self.agents.get(agent)?.origin()?.host() == Location::Home)
     }
 
     /// Returns each agent that has resolved the host name of `target`, with the address it probed.
-    pub(crate) fn resolved_addresses(&self, target: &Name) -> Vec<(Name, IpAddr)> {
+    pub fn resolved_addresses(&self, target: &Name) -> Vec<(Name, IpAddr)> {
         let mut addresses = Vec::new();
         for row in self.rows_named(target).map(|row| &self.rows[row]) {
             if row.failure() != Some(FailureKind::Dns) && row.target.address.literal().is_none() {

@@ -13,7 +13,7 @@ const OUTAGES_MAX: usize = 64;
 
 /// The most recent finished outages, in the order in which the manager learned of them.
 #[derive(Debug, Default)]
-pub(crate) struct FinishedOutages {
+pub struct FinishedOutages {
     list: Vec<FinishedOutage>,
     /// The latest outage whose end was corrected, as it was first recorded.
     uncorrected: Option<Span>,

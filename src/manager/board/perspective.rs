@@ -11,7 +11,7 @@ use crate::model::Wall;
 
 /// Which states a snapshot has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Perspective {
+pub enum Perspective {
     /// Those of the timelines, for JSON and metrics.
     Measured,
     /// The same, except that the results of a site without contact are stale.

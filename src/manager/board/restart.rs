@@ -10,7 +10,7 @@ use crate::model::record::Record;
 use crate::model::{Epoch, Name, Wall};
 
 /// What the manager has stored about an agent, besides its records.
-pub(crate) struct StoredAgent {
+pub struct StoredAgent {
     pub name: Name,
     /// The time from which its history is replayed.
     pub replay_from: Wall,
@@ -25,7 +25,7 @@ pub(crate) struct StoredAgent {
 }
 
 /// Takes a stored record, and a function that converts its times to the manager's clock.
-pub(crate) type Replay<'a> = dyn FnMut(Epoch, &Record, &dyn Fn(Wall) -> Wall) + 'a;
+pub type Replay<'a> = dyn FnMut(Epoch, &Record, &dyn Fn(Wall) -> Wall) + 'a;
 
 impl Board {
     /// Applies `fleet`, and restores the `agents` that are new to the board. After [`Board::from_saved`],
@@ -33,7 +33,7 @@ impl Board {
     ///
     /// The board is locked separately for each record that `read_history` supplies, so that an hour of
     /// history doesn't block other threads. The caller must keep them from evaluating it meanwhile.
-    pub(crate) fn resume<'b>(
+    pub fn resume<'b>(
         lock: &dyn Fn() -> MutexGuard<'b, Board>,
         fleet: &Fleet,
         agents: &[StoredAgent],

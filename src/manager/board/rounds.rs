@@ -32,7 +32,7 @@ pub struct Rounds {
     /// When the alert receivers must next check for changes, even without new events.
     observe_at: Wall,
     /// When the alert receivers last checked for changes.
-    pub(crate) observed_at: Wall,
+    pub observed_at: Wall,
     /// When the previous evaluation round ran.
     previous: Option<Wall>,
 }
@@ -64,7 +64,7 @@ impl Rounds {
 
     /// Tells the board if the manager has been asleep since the previous round. Also call this for a
     /// round that is left out on purpose, so that the gap is not mistaken for sleep.
-    pub(crate) fn detect_sleep(&mut self, board: &mut Board, now: Wall) {
+    pub fn detect_sleep(&mut self, board: &mut Board, now: Wall) {
         let has_paused = self.previous.replace(now).is_some_and(|at| now.since(at) >= PAUSE_MIN);
         // A rehearsal skips idle rounds.
         if has_paused && !board.agents.is_rehearsal {

@@ -33,22 +33,22 @@ pub struct SavedAnnouncements {
     /// periods in which the target's state was unknown, and maintenance windows that are excluded
     /// from uptime.
     pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
-    pub(crate) sites: Option<Vec<SavedSite>>,
-    pub(crate) stops: Option<Stops>,
+    pub sites: Option<Vec<SavedSite>>,
+    pub stops: Option<Stops>,
     /// The latest time that each site lost a shared target, with the name of that target.
-    pub(crate) site_losses: Vec<(Name, SiteLoss)>,
+    pub site_losses: Vec<(Name, SiteLoss)>,
     /// The recent losses that have ended, as `(target, (agent, loss))`.
-    pub(crate) finished_losses: Vec<(Name, (Name, FinishedOutage))>,
+    pub finished_losses: Vec<(Name, (Name, FinishedOutage))>,
     /// What the rule for repeats knows of each target that has had an outage.
-    pub(crate) target_repeats: Vec<(Name, Steadiness)>,
+    pub target_repeats: Vec<(Name, Steadiness)>,
     /// The same for lost targets, as `(target, (agent, state))`. An entry also shows that the site
     /// used to reach the target, which the replayed history may be too short for.
-    pub(crate) loss_repeats: Vec<(Name, (Name, Steadiness))>,
+    pub loss_repeats: Vec<(Name, (Name, Steadiness))>,
 }
 
 /// An announced period in which a site couldn't reach a target that others could.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct SiteLoss {
+pub struct SiteLoss {
     pub agent: Name,
     pub from: Wall,
     pub until: Option<Wall>,
@@ -63,7 +63,7 @@ object_fields!(SiteLoss: agent, from, until, announced_at, count);
 
 /// What has been announced about a site.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct SavedSite {
+pub struct SavedSite {
     pub agent: Name,
     /// The agent's last record that had been searched for outages of targets.
     pub evaluated: Option<(Epoch, u64)>,
@@ -107,7 +107,7 @@ impl FinishedOutage {
         FinishedOutage { no, from, until }
     }
 
-    pub(crate) fn span(&self) -> Span {
+    pub fn span(&self) -> Span {
         Span { from: self.from, until: self.until }
     }
 }
@@ -156,6 +156,6 @@ mod tests {
         board.log_event("another".to_string(), Wall(1));
         let events = board.events_after(0);
         let last = EVENTS_MAX as u64 + 2;
-        assert_eq!((events.len(), events[0].no, board.last_event()), (EVENTS_MAX, 3, last));
+        assert_eq!((events.len(), events[0].seq, board.last_event()), (EVENTS_MAX, 3, last));
     }
 }

@@ -29,7 +29,7 @@ pub enum VisibleTrouble {
 /// Returns which of the problems of the agent `name` may be shown to a receiver that is
 /// subscribed to the targets in `selection`. A restricted description covers only the most
 /// severe problem that concerns those targets.
-pub(crate) fn visible_trouble(board: &Board, name: &Name, selection: &Selection) -> VisibleTrouble {
+pub fn visible_trouble(board: &Board, name: &Name, selection: &Selection) -> VisibleTrouble {
     match board.agents.find(name).and_then(|agent| restricted_link(board, agent, selection)) {
         Some(link) => {
             link.problems().next().map_or(VisibleTrouble::Unaffected, VisibleTrouble::Restricted)
@@ -39,11 +39,7 @@ pub(crate) fn visible_trouble(board: &Board, name: &Name, selection: &Selection)
 }
 
 /// Returns the most severe of an agent's problems that concerns the targets in `selection`.
-pub(crate) fn visible_problem(
-    board: &Board,
-    agent: AgentNo,
-    selection: &Selection,
-) -> Option<Problem> {
+pub fn visible_problem(board: &Board, agent: AgentNo, selection: &Selection) -> Option<Problem> {
     let restricted = restricted_link(board, agent, selection);
     restricted.as_ref().or(board.agents[agent].link.as_ref())?.problem()
 }

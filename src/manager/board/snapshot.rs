@@ -56,7 +56,7 @@ pub struct RowStatus {
     /// Whether this agent sees the target repeatedly going down and coming back up.
     pub flapping: bool,
     /// The share of wrong answers and their error, if they make the target unstable. It is untrusted.
-    pub(crate) wrong_answers: Option<String>,
+    pub wrong_answers: Option<String>,
     /// When the latest probe started, on the agent's clock.
     pub at: Option<Wall>,
     /// The duration of the latest probe in microseconds, whether or not it succeeded. Always `None`
@@ -73,21 +73,21 @@ pub struct RowStatus {
     /// The TLS certificate that the target last presented.
     pub certificate: Option<Certificate>,
     /// A heartbeat's latest check-in, on the manager's clock.
-    pub(crate) last_run: Option<JobRun>,
+    pub last_run: Option<JobRun>,
     /// When a heartbeat's next check-in is or was due, if that is known.
-    pub(crate) next_due: Option<Wall>,
+    pub next_due: Option<Wall>,
     /// Whether the state is unknown or stale because a site's internet or LAN is down.
-    pub(crate) is_excused: bool,
+    pub is_excused: bool,
     /// Whether the latest probe is recent, and has failed through no fault of the agent.
-    pub(crate) is_failing: bool,
+    pub is_failing: bool,
     /// The targets that may be why this one is unreachable. It is empty in any other state.
-    pub(crate) dependencies: Vec<Dependency>,
+    pub dependencies: Vec<Dependency>,
     pub overall: OverallStatus,
 }
 
 /// A target on which another one depends.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Dependency {
+pub struct Dependency {
     /// What people call it. It must be escaped for display.
     pub title: String,
     pub is_down: bool,
@@ -105,10 +105,10 @@ pub struct OverallStatus {
     pub since: Option<Wall>,
     pub flapping: bool,
     /// Whether some agent often gets wrong answers between successes.
-    pub(crate) has_wrong_answers: bool,
+    pub has_wrong_answers: bool,
     pub muted: Option<Cause>,
     /// Whether the target has `alerts=false`, which mutes it as a silence does.
-    pub(crate) has_alerts_off: bool,
+    pub has_alerts_off: bool,
     /// Whether the target's certificate expires soon or is invalid.
     pub cert_due: bool,
     /// Whether the target is responding overall, but is down for some agents.
@@ -118,13 +118,13 @@ pub struct OverallStatus {
     pub partial_outage_since: Option<Wall>,
     /// Whether the state is unknown only because the target is a heartbeat check that is waiting
     /// for its first check-in.
-    pub(crate) is_waiting: bool,
+    pub is_waiting: bool,
     /// Whether the state is unknown or stale because a site's internet or LAN is down.
-    pub(crate) is_excused: bool,
+    pub is_excused: bool,
     /// Whether any of its rows [is failing](RowStatus::is_failing).
-    pub(crate) is_failing: bool,
+    pub is_failing: bool,
     /// Whether the agents have been seeing different certificates for long enough to announce it.
-    pub(crate) has_other_certificate: bool,
+    pub has_other_certificate: bool,
 }
 
 /// The status of an agent.
@@ -132,10 +132,10 @@ pub struct OverallStatus {
 pub struct AgentStatus {
     pub name: Name,
     /// What people call the agent's site. It must be escaped for display.
-    pub(crate) title: String,
-    pub(crate) is_only_site: bool,
+    pub title: String,
+    pub is_only_site: bool,
     /// Describes the outage of the manager's site, if that is why the agent is disconnected.
-    pub(crate) managers_outage: Option<String>,
+    pub managers_outage: Option<String>,
     /// The state of the connection, or `None` before the first attempt.
     pub link: Option<LinkState>,
     pub uplink_down: Option<Wall>,
@@ -145,7 +145,7 @@ pub struct AgentStatus {
     pub is_lost: bool,
     /// The packet loss of the agent's line. If that is not measured, it is the fraction of the
     /// agent's recent connections that needed a retransmission.
-    pub(crate) loss: Ratio,
+    pub loss: Ratio,
     /// Descriptions of the targets that the agent can't check, with the reasons. They may contain
     /// untrusted text.
     pub blindness: Vec<String>,
@@ -153,26 +153,26 @@ pub struct AgentStatus {
     /// to ping nor targets that test its uplink. It then has to guess whether the network works.
     pub is_guessing: bool,
     /// Whether the agent uses its network, but has neither a far end nor anchors to test its line.
-    pub(crate) is_line_unmonitored: bool,
-    pub(crate) line: CurrentLine,
+    pub is_line_unmonitored: bool,
+    pub line: CurrentLine,
     /// The `note` in the agent's entry. It must be escaped for display.
-    pub(crate) note: Option<String>,
+    pub note: Option<String>,
     /// Whether one of the agent's groups is muted.
-    pub(crate) is_muted: bool,
-    pub(crate) is_in_maintenance: bool,
+    pub is_muted: bool,
+    pub is_in_maintenance: bool,
     /// Whether the agent has a problem that is not worth an alert yet, for example because of its
     /// `outage_after`.
-    pub(crate) is_alert_held: bool,
-    pub(crate) instability: Option<Instability>,
+    pub is_alert_held: bool,
+    pub instability: Option<Instability>,
     /// Since when the site can't reach a target that others reach.
-    pub(crate) lost_target_since: Option<Wall>,
+    pub lost_target_since: Option<Wall>,
     /// The grade of the open alert about the line, which outlasts mild symptoms.
-    pub(crate) line_alert: Option<Grade>,
+    pub line_alert: Option<Grade>,
 }
 
 /// What is known of the repeated outages of a site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Instability {
+pub struct Instability {
     /// The part of its network that they all blame, if there is one.
     pub part: Option<FailedPart>,
     pub last_failed_at: Wall,
@@ -195,18 +195,15 @@ pub struct Snapshot {
     /// invitation is still valid. The caller fills this in after taking the snapshot.
     pub invited: Vec<(Name, bool)>,
     /// Since when and why the fleet file is rejected, if it is. The caller fills this in too.
-    pub(crate) rejection: Option<(Wall, String)>,
+    pub rejection: Option<(Wall, String)>,
     /// The most recent events, oldest first.
     pub events: Vec<Arc<Event>>,
-    pub up: usize,
-    pub slow: usize,
-    pub down: usize,
     /// The number of targets that at least one agent probes.
     pub total: usize,
     /// The number of targets that no agent probes.
-    pub(crate) unassigned: usize,
+    pub unassigned: usize,
     /// The status of every target, even of those without `rows`.
-    pub(crate) statuses: Vec<OverallStatus>,
+    pub statuses: Vec<OverallStatus>,
 }
 
 /// The status of a target, combined across all its agents.
@@ -241,11 +238,11 @@ impl Deref for TargetStatus<'_> {
 
 impl OverallStatus {
     /// Returns whether a silence keeps back alerts that the target would otherwise cause.
-    pub(crate) fn is_silenced(&self) -> bool {
+    pub fn is_silenced(&self) -> bool {
         self.muted == Some(Cause::Silence) && !self.has_alerts_off
     }
 
-    pub(crate) fn concern(&self) -> Concern {
+    pub fn concern(&self) -> Concern {
         match self.counted_as() {
             Status::Off | Status::Maintenance | Status::Paused => Concern::Nothing,
             Status::Up if !self.is_partly_down => Concern::Nothing,
@@ -257,22 +254,22 @@ impl OverallStatus {
     }
 
     /// Returns whether something is wrong with the target, whether or not it is silenced.
-    pub(crate) fn has_problem(&self) -> bool {
+    pub fn has_problem(&self) -> bool {
         self.concern() != Concern::Nothing
     }
 
     /// Returns the [status](Self::status) for counts and headlines, in which maintenance replaces it.
-    pub(crate) fn counted_as(&self) -> Status {
+    pub fn counted_as(&self) -> Status {
         if self.muted == Some(Cause::Maintenance) { Status::Maintenance } else { self.status() }
     }
 
     /// Returns whether the target is paused. It is then also muted, and its state is unknown.
-    pub(crate) fn is_paused(&self) -> bool {
+    pub fn is_paused(&self) -> bool {
         self.muted == Some(Cause::Paused)
     }
 
     /// Says why the target is shown as muted. One that never alerts is nothing unusual while it is up.
-    pub(crate) fn describe_muting(&self) -> Option<&'static str> {
+    pub fn describe_muting(&self) -> Option<&'static str> {
         match self.muted? {
             Cause::Silence if self.has_alerts_off => {
                 (self.status() != Status::Up).then_some("alerts off")
@@ -282,12 +279,12 @@ impl OverallStatus {
         }
     }
 
-    pub(crate) fn is_unstable(&self) -> bool {
+    pub fn is_unstable(&self) -> bool {
         self.flapping || self.has_wrong_answers
     }
 
     /// Returns the state as people are told it.
-    pub(crate) fn status(&self) -> Status {
+    pub fn status(&self) -> Status {
         match self.state {
             _ if self.is_paused() => Status::Paused,
             State::Up | State::Slow if self.is_unstable() => Status::Unstable,
@@ -313,7 +310,7 @@ impl OverallStatus {
 
 impl RowStatus {
     /// Returns the status that the target would have if only this agent probed it.
-    pub(crate) fn own_status(&self) -> OverallStatus {
+    pub fn own_status(&self) -> OverallStatus {
         OverallStatus {
             state: self.state,
             since: self.since,
@@ -328,7 +325,7 @@ impl RowStatus {
     }
 
     /// Returns statistics over this agent's recent results for the target.
-    pub(crate) fn recent_stats(&self) -> RecentStats {
+    pub fn recent_stats(&self) -> RecentStats {
         recent_stats(&[self])
     }
 }
@@ -371,11 +368,7 @@ impl<'a> TargetStatus<'a> {
 
 impl Board {
     /// Returns a snapshot with the details of all targets.
-    pub fn snapshot(&self, now: Wall) -> Snapshot {
-        self.snapshot_for(Perspective::Measured, now)
-    }
-
-    pub(crate) fn snapshot_for(&self, perspective: Perspective, now: Wall) -> Snapshot {
+    pub fn snapshot_for(&self, perspective: Perspective, now: Wall) -> Snapshot {
         self.partial_snapshot(perspective, now, 0, usize::MAX)
     }
 
@@ -414,7 +407,6 @@ impl Board {
         }
 
         let (agents, events) = self.agents_and_events(now);
-        let count_in = |state| targets.iter().filter(|(_, overall)| overall.state == state).count();
         Snapshot {
             now,
             zone: self.zones.of(None).clone(),
@@ -423,9 +415,6 @@ impl Board {
             invited: Vec::new(),
             rejection: None,
             events,
-            up: count_in(State::Up),
-            slow: count_in(State::Slow),
-            down: count_in(State::Down),
             total: targets.len(),
             unassigned: self.unassigned.all().len(),
             statuses: targets.iter().map(|(_, overall)| *overall).collect(),
@@ -457,7 +446,7 @@ impl Board {
     }
 
     /// Like [`Board::rows_of`], but with the [measured](Perspective::Measured) states.
-    pub(crate) fn measured_rows_of(&self, name: &Name, now: Wall) -> Vec<RowStatus> {
+    pub fn measured_rows_of(&self, name: &Name, now: Wall) -> Vec<RowStatus> {
         let Some(target) = self.rows.find_target(name) else { return Vec::new() };
         let overall = overall(self, target, Perspective::Measured, now);
         let rows = self.rows.of_target(target);
@@ -681,45 +670,45 @@ impl AgentStatus {
     }
 
     /// Returns the title for a sentence, or `None` if the site is the only one and nobody has named it.
-    pub(crate) fn place(&self) -> Option<&str> {
+    pub fn place(&self) -> Option<&str> {
         (!self.is_only_site || self.title != MANAGERS_SITE).then_some(&self.title)
     }
 
     /// Returns the title for a narrow column, in which the manager's unnamed site goes by its agent.
-    pub(crate) fn short_title(&self) -> &str {
+    pub fn short_title(&self) -> &str {
         if self.title == MANAGERS_SITE { self.name.as_str() } else { &self.title }
     }
 
     /// Returns whether the agent is the only one, and no group has made it a site.
-    pub(crate) fn is_alone(&self) -> bool {
+    pub fn is_alone(&self) -> bool {
         self.is_only_site && self.short_title() == self.name.as_str()
     }
 
     /// Says why the site causes no alerts, if it doesn't.
-    pub(crate) fn describe_muting(&self) -> Option<&'static str> {
+    pub fn describe_muting(&self) -> Option<&'static str> {
         let cause = if self.is_in_maintenance { Status::Maintenance.as_str() } else { SILENCED };
         self.is_muted.then_some(cause)
     }
 
     /// Returns what is down at the site of a connected agent.
-    pub(crate) fn outage(&self) -> Option<SiteProblem> {
+    pub fn outage(&self) -> Option<SiteProblem> {
         self.site_problem().map(|(problem, _)| problem).filter(|problem| problem.is_outage())
     }
 
     /// Returns whether the site is unstable through outages of its line alone.
-    pub(crate) fn has_unstable_line(&self) -> bool {
+    pub fn has_unstable_line(&self) -> bool {
         self.instability.is_some_and(|it| it.part == Some(FailedPart::Line))
     }
 
     /// Names all symptoms of a poor line, as in `packet loss and high latency`.
-    pub(crate) fn name_symptoms(&self) -> Option<String> {
+    pub fn name_symptoms(&self) -> Option<String> {
         let names =
             Vec::from_iter(self.line.symptoms.values().map(|it| it.condition.symptom.name()));
         (!names.is_empty()).then(|| names.join(" and "))
     }
 
     /// Returns the worst problem of the agent's site, and when it began if that is known.
-    pub(crate) fn site_problem(&self) -> Option<(SiteProblem, Option<Wall>)> {
+    pub fn site_problem(&self) -> Option<(SiteProblem, Option<Wall>)> {
         if self.is_lost && !self.is_connected() {
             Some((SiteProblem::NoContact, self.link.as_ref().map(LinkState::last_contact)))
         } else if self.is_lost && self.line.state == LineState::Unknown {
@@ -742,7 +731,7 @@ impl AgentStatus {
 
     /// Returns notes that say whether a connected agent's line is degraded, and whether it is the
     /// backup line.
-    pub(crate) fn line_notes(&self) -> Vec<String> {
+    pub fn line_notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
         if self.is_connected() && self.line.state == LineState::Degraded {
             let label = self.line.place().label();
@@ -758,7 +747,7 @@ impl AgentStatus {
 
     /// Describes the packet loss at the agent's location, or returns `None` if it is unknown or
     /// below one percent.
-    pub(crate) fn describe_loss(&self) -> Option<String> {
+    pub fn describe_loss(&self) -> Option<String> {
         // The unit is hundredths of a percent.
         if self.loss.hundredths()? < 100 {
             return None;
@@ -768,7 +757,7 @@ impl AgentStatus {
     }
 
     /// Returns whether a line that counts as up shows loss that may be the fault of its only far end.
-    pub(crate) fn has_unconfirmed_loss(&self) -> bool {
+    pub fn has_unconfirmed_loss(&self) -> bool {
         self.line.state == LineState::Up && self.line.quality.is_unconfirmed() && self.loss.0 > 0
     }
 

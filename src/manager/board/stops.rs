@@ -16,7 +16,7 @@ const PERIODS_MAX: usize = 64;
 const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(15);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Stops {
+pub struct Stops {
     /// The start and end of each stop, oldest first. The first begins at zero.
     periods: Vec<(Wall, Wall)>,
     /// The latest time at which the manager is known to have been running.

@@ -6,7 +6,7 @@ use crate::model::alert::Subject;
 
 /// A [`Subject`] that identifies its target or agent by index instead of by name.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum SubjectIndex {
+pub enum SubjectIndex {
     Target(TargetNo),
     Certificate(TargetNo),
     /// An agent, or the line or backup line of its site.
@@ -18,7 +18,7 @@ pub(crate) enum SubjectIndex {
 impl Board {
     /// Resolves a subject's name to an index. Returns `None` if it is not a target or agent in the
     /// fleet.
-    pub(crate) fn find_subject(&self, subject: &Subject) -> Option<SubjectIndex> {
+    pub fn find_subject(&self, subject: &Subject) -> Option<SubjectIndex> {
         let index = match subject {
             Subject::Target(_) => SubjectIndex::Target,
             Subject::Certificate(_) => SubjectIndex::Certificate,

@@ -8,7 +8,7 @@ use crate::model::{ByName, Name};
 
 /// The titles of targets and sites. They are outside text, and must be escaped for display.
 #[derive(Debug, Default)]
-pub(crate) struct Titles {
+pub struct Titles {
     targets: ByName<String>,
     /// The groups of each agent, with the title that each gives to the agent's site.
     sites: ByName<Vec<(Name, Option<String>)>>,
@@ -43,7 +43,7 @@ impl Titles {
 
 /// What a text calls targets and sites, which depends on who reads it.
 #[derive(Clone, Copy)]
-pub(crate) struct Names<'a> {
+pub struct Names<'a> {
     pub audience: &'a Selection,
     /// `None` in the event log, which keeps the names that commands accept.
     pub titles: Option<&'a Titles>,

@@ -22,7 +22,7 @@ const JOIN_GRACE: Duration = Duration::from_secs(3600);
 const NOT_JOINED: &str = "the invited agent has not joined";
 
 #[derive(Debug)]
-pub(crate) struct UnassignedTarget {
+pub struct UnassignedTarget {
     pub name: Name,
     group: Option<Name>,
     /// When the target was added or lost its last agent, or when the manager started if that is
@@ -49,7 +49,7 @@ impl UnassignedTarget {
 
 /// The targets that no agent probes, sorted by name.
 #[derive(Debug, Default)]
-pub(crate) struct Unassigned(Vec<UnassignedTarget>);
+pub struct Unassigned(Vec<UnassignedTarget>);
 
 times!(Unassigned: 0);
 

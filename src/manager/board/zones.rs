@@ -7,7 +7,7 @@ use crate::fleet::Fleet;
 use crate::model::Name;
 
 #[derive(Debug, Default)]
-pub(crate) struct Zones {
+pub struct Zones {
     fleet: Zone,
     groups: HashMap<Name, Zone>,
 }

@@ -20,7 +20,7 @@ use crate::model::alert::{
 };
 use crate::model::{Mono, Name, micros};
 use crate::net::delivery::{Attempt, Receipt, deliver};
-use crate::net::http::DeliveryError;
+use crate::net::http::{DeliveryError, Dialer};
 use crate::net::resolve::Resolver;
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::{clock, host};
@@ -33,7 +33,7 @@ pub const PROGRAM: Program = Program {
     usage: &["tcpmon-manager alert test NAME [--json] [--config FILE]"],
     opts: &["--json  print the result as a JSON document", CONFIG_IN_USE, DATA],
     more: "",
-    free_max: 2,
+    positionals_max: 2,
 };
 
 /// Runs `alert test NAME`. The running manager sends the test message, unless there is none or
@@ -57,7 +57,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         let rule = find_rule(&fleet, receiver_name(args))?;
         let attempt = test_notification(&fleet, rule, host::name("manager")).into();
         let start = clock::mono();
-        let result = deliver(&Resolver::default(), rule, &attempt, &fleet.base);
+        let result = deliver(&Dialer::new(&Resolver::default()), rule, &attempt, &fleet.base);
         let text = describe_result(&fleet, rule, result, start);
         Ok(render(args, text.context(|| "tested without a running manager".into())?))
     })
@@ -88,10 +88,10 @@ pub fn handle_test(core: &Arc<Core>, name: &str) -> Result<String> {
     let rule = find_rule(&fleet, name)?;
     let attempt = Attempt::from(test_notification(&fleet, rule, core.options.name.clone()));
     let start = clock::mono();
-    let result = deliver(&core.resolver, rule, &attempt, &fleet.base);
+    let result = deliver(&Dialer::new(&core.resolver), rule, &attempt, &fleet.base);
     core.receivers.record_test(core, &attempt, &result);
     match describe_result(&fleet, rule, result, start) {
-        Err(error) if matches!(rule.way, DeliveryMethod::Run(_)) => {
+        Err(error) if matches!(rule.method, DeliveryMethod::Run(_)) => {
             Err(Error::new(format!("{error}; see the manager's log for the program's output")))
         }
         outcome => outcome,
@@ -120,7 +120,7 @@ fn describe_result(
     })?;
     let elapsed = format_latency(micros(clock::mono().since(start)));
 
-    let is_pagerduty = rule.form() == Some(&PayloadFormat::PagerDuty);
+    let is_pagerduty = rule.format() == Some(&PayloadFormat::PagerDuty);
     let hint = if is_pagerduty { ". Resolve the incident that it has opened" } else { "" };
     let mut out = format!("alert {}: delivered in {elapsed}{hint}\n", rule.name);
     for refused in &receipt.refused {

@@ -48,7 +48,7 @@ Agents number their records, so that a loss can be detected. The columns count:
 Damaged days of the archive are listed. The exit code is 1 if any record is
 missing or stored twice, or if no records remain to rebuild such a day.
 A PATTERN, as in silence, selects the agents that probe the matching targets.",
-    free_max: PATTERNS_MAX,
+    positionals_max: PATTERNS_MAX,
 };
 
 /// The result of auditing a data directory.
@@ -276,11 +276,7 @@ impl Audit {
     }
 
     /// Formats the audit as a JSON document with a trailing newline.
-    pub fn json(&self) -> String {
-        self.json_with(&[])
-    }
-
-    fn json_with(&self, days: &[DamagedDay]) -> String {
+    fn json(&self, days: &[DamagedDay]) -> String {
         let unlisted: Vec<String> =
             self.unlisted.iter().map(|path| path.display().to_string()).collect();
         document(|o| {
@@ -297,11 +293,7 @@ impl Audit {
     }
 
     /// Formats the audit as a table of agents, followed by any damaged files and the verdict.
-    pub fn text(&self) -> String {
-        self.text_with(&[])
-    }
-
-    fn text_with(&self, days: &[DamagedDay]) -> String {
+    pub fn text(&self, days: &[DamagedDay]) -> String {
         if self.agents.is_empty() && days.is_empty() {
             return "no records yet\n".to_string();
         }
@@ -389,7 +381,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let mut audit = run(&data)?;
     audit.agents.retain(|agent| selection.has_agent(&agent.name));
     let days = damaged_days(&data, &|agent| selection.has_agent(agent))?;
-    let text = if args.flag("--json") { audit.json_with(&days) } else { audit.text_with(&days) };
+    let text = if args.flag("--json") { audit.json(&days) } else { audit.text(&days) };
     if audit.is_ok_with(&days) {
         Ok(text)
     } else {
@@ -442,7 +434,7 @@ mod tests {
             let (found, audit) = account(*made);
             assert_eq!(found, *expected, "{what}");
             let [.., retired] = found;
-            assert_eq!(audit.text().contains("were deleted"), retired > 0, "{what}");
+            assert_eq!(audit.text(&[]).contains("were deleted"), retired > 0, "{what}");
             let [_, _, _, missing, duplicate, ..] = found;
             assert_eq!(audit.ok(), missing + duplicate == 0, "{what}");
         }
@@ -674,7 +666,7 @@ mod tests {
             }
             let audit = run(data.path()).unwrap();
             assert_eq!((audit.unlisted.as_slice(), audit.ok()), (&[path][..], true));
-            assert!(audit.text().contains(".jsonl: missing or damaged, "));
+            assert!(audit.text(&[]).contains(".jsonl: missing or damaged, "));
             list(data.path());
             assert_eq!(run(data.path()).unwrap().unlisted.len(), 0);
         }
@@ -692,7 +684,7 @@ mod tests {
         };
         assert!(damage.path.to_string_lossy().ends_with("0002.jsonl"));
         assert_eq!(damage.lines, 1);
-        assert!(audit.text().contains(".jsonl: damaged lines: 1\n"));
+        assert!(audit.text(&[]).contains(".jsonl: damaged lines: 1\n"));
     }
 
     #[test]
@@ -729,8 +721,8 @@ mod tests {
         let (attic, cellar) = (name("attic"), name("cellar"));
         let expected = [(&attic, Id(0xa)), (&attic, Id(0xb)), (&cellar, ID)];
         assert_eq!(names, expected);
-        made::golden("audit-fleet.txt", &audit.text());
-        made::golden("audit-fleet.json", &audit.json());
+        made::golden("audit-fleet.txt", &audit.text(&[]));
+        made::golden("audit-fleet.json", &audit.json(&[]));
     }
 
     #[test]
@@ -746,8 +738,8 @@ mod tests {
         made::announced(data.path(), "attic", ID, &[(E, 1, 12)]);
         let audit = run(data.path()).unwrap();
         let place = format!("{}{}", data.path().display(), std::path::MAIN_SEPARATOR);
-        made::golden("audit-wrong.txt", &audit.text().replace(&place, "DATA/"));
-        let json = audit.json().replace(&place, "DATA/");
+        made::golden("audit-wrong.txt", &audit.text(&[]).replace(&place, "DATA/"));
+        let json = audit.json(&[]).replace(&place, "DATA/");
         made::golden("audit-wrong.json", &json);
     }
 
@@ -758,13 +750,13 @@ mod tests {
         {
             let date = "2026-03-01".to_string();
             let days = [DamagedDay { agent: name("attic"), date, path: "a/b".into(), can_rebuild }];
-            let text = audit.text_with(&days);
+            let text = audit.text(&days);
             assert!(text.contains("attic: the archived day 2026-03-01 is damaged"), "{text}");
             assert!(text.contains(verdict), "{text}");
             let expected = format!(
                 r#""day":"2026-03-01","file":"a/b","can_rebuild":{can_rebuild}}}],"ok":{can_rebuild}}}"#
             );
-            assert!(audit.json_with(&days).contains(&expected), "{}", audit.json_with(&days));
+            assert!(audit.json(&days).contains(&expected), "{}", audit.json(&days));
         }
     }
 
@@ -772,8 +764,8 @@ mod tests {
     fn an_empty_directory_has_nothing_missing() {
         let data = tempfile::tempdir().unwrap();
         let audit = run(data.path()).unwrap();
-        assert_eq!(audit.json(), "{\"agents\":[],\"damage\":[],\"unlisted\":[],\"ok\":true}\n");
-        assert_eq!(audit.text(), "no records yet\n");
+        assert_eq!(audit.json(&[]), "{\"agents\":[],\"damage\":[],\"unlisted\":[],\"ok\":true}\n");
+        assert_eq!(audit.text(&[]), "no records yet\n");
     }
 
     #[test]

@@ -46,16 +46,16 @@ pub const SUMMARY: &str = "summary";
 pub const FREE_AGENT: &str = "free agent";
 /// Request to check which of the given patterns have recorded data. The response lists each pattern
 /// that matches either a removed target or a group that has ever contained a target.
-pub(crate) const HAS_DATA: &str = "has data";
+pub const HAS_DATA: &str = "has data";
 /// Request to permanently hide the recorded data of targets, groups, agents and receivers that have
 /// been removed from the fleet.
 pub const FORGET: &str = "forget data";
 /// Request for the names of the targets that don't seem to have ever been up, one per line.
-pub(crate) const NEVER_UP: &str = "never up";
+pub const NEVER_UP: &str = "never up";
 /// Request for the names of the targets without history from before a time, which follows in milliseconds.
 pub(super) const NEW_SINCE: &str = "new since";
 /// Request for the URLs of the named heartbeats, one per line.
-pub(crate) const HEARTBEAT_URLS: &str = "heartbeat urls";
+pub const HEARTBEAT_URLS: &str = "heartbeat urls";
 /// Request for the address on which the manager accepts agents. The response is empty if it has none.
 pub(super) const LISTEN_ADDRESS: &str = "listen address";
 /// Request to create an invitation for an agent.
@@ -63,7 +63,7 @@ pub const INVITE: &str = "invite";
 /// Request to revoke an agent's keys and disconnect it.
 pub const REVOKE: &str = "revoke";
 /// Request for the path of the manager's `--http-token-file`. The response is empty if it has none.
-pub(crate) const TOKEN_FILE: &str = "token file";
+pub const TOKEN_FILE: &str = "token file";
 
 /// Sends a request to the manager that uses the directory `data`, and returns its response, or
 /// `None` if no manager is running.

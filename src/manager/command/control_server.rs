@@ -78,14 +78,14 @@ pub(super) fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String>
         [FORGET, words @ ..] => forget::handle_forget(core, words),
         ["alert", "test", name] => alert::handle_test(core, name),
         ["status", words @ ..] => {
-            status::handle_status(core, &parse_args(&status::PROGRAM, words)?)
+            status::handle_status(core, &parse_args(&status::PROGRAM, words)?, None)
         }
         [status::RESULTS_REQUEST] => {
             status::handle_results(core, &parse_args(&status::PROGRAM, &[])?)
         }
         [status::FITTED_REQUEST, rows, words @ ..] => {
             let rows = rows.parse().map_err(|_| Error::new("expected a number of lines"))?;
-            status::handle_within(core, &parse_args(&status::PROGRAM, words)?, Some(rows))
+            status::handle_status(core, &parse_args(&status::PROGRAM, words)?, Some(rows))
         }
         ["silence", words @ ..] => silence::silence(core, &parse_args(&silence::SILENCE, words)?),
         ["unsilence", words @ ..] => {

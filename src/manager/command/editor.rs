@@ -122,7 +122,7 @@ impl FleetEditor<'_> {
     ) -> Result<Edited<T>> {
         let data = self.data.as_deref();
         let mut warnings = BTreeMap::new();
-        let (output, revision) = fleet_file::revise(&self.path, data, self.key_rule, |fleet| {
+        let (output, revision) = fleet_file::change(&self.path, data, self.key_rule, |fleet| {
             let known = fleet.dependency_warnings();
             let output = change(fleet)?;
             warnings = fleet.dependency_warnings();

@@ -38,7 +38,7 @@ pub const PROGRAM: Program = Program {
            agent, run and sequence number. The period refers to the manager's clock, while \"at\" \
            is the time on the agent's clock. If the agent's clock was not set, \"estimated\" gives \
            the approximate time on the manager's clock.",
-    free_max: PATTERNS_MAX,
+    positionals_max: PATTERNS_MAX,
 };
 
 pub fn command(args: &Args) -> Result<String, EarlyExit> {

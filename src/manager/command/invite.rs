@@ -47,7 +47,7 @@ pub const INVITE: Program = Program {
            and expires after a day; after that, invite the agent again.\n\
            Inviting an existing NAME lets another machine replace that agent, keeping its targets \
            and history.",
-    free_max: 1,
+    positionals_max: 1,
 };
 
 pub const REVOKE: Program = Program {
@@ -57,7 +57,7 @@ pub const REVOKE: Program = Program {
     opts: &[JSON, DATA],
     more: "If a target or group names only this agent, it stays in the file without a key. \
            Private addresses that only this agent reached are tried again by the others.",
-    free_max: 1,
+    positionals_max: 1,
 };
 
 pub fn invite(args: &Args) -> Result<String, EarlyExit> {
@@ -131,7 +131,7 @@ fn join_command(invitation: &str) -> String {
 
 /// Adds an invited agent to the fleet file, and has the manager load it.
 fn add_invited_agent(data: &Path, path: &Path, name: &Name, group: Option<&Name>) -> Result<()> {
-    let (warning, _) = fleet_file::revise(path, Some(data), KeyRule::Waived, |fleet| {
+    let (warning, _) = fleet_file::change(path, Some(data), KeyRule::Waived, |fleet| {
         let warning = group.and_then(|group| fleet.new_group_warning(group));
         match fleet.agents.iter_mut().find(|agent| agent.name == *name) {
             Some(agent) => agent.use_join_key(),
@@ -275,7 +275,7 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
 
     // An older fleet file could let the agent in again.
     fleet_file::discard_previous(&data)?;
-    let ((message, stays), _) = fleet_file::revise(&path, Some(&data), KeyRule::Waived, |fleet| {
+    let ((message, stays), _) = fleet_file::change(&path, Some(&data), KeyRule::Waived, |fleet| {
         let message = remove_revoked(fleet, &name, &path)?;
         // If the agent stays in the fleet, give it a random key that nobody knows. It would
         // otherwise fall back to the default key file, which may hold the very key that is being

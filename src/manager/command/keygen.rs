@@ -32,7 +32,7 @@ pub const PROGRAM: Program = Program {
     more: "Copy the agent's key to its host over a secure channel, such as scp, and start \
            tcpmon-agent there with --key-file. Set \"key_file\" in the fleet file to the master \
            key, which never leaves the manager.",
-    free_max: 0,
+    positionals_max: 0,
 };
 
 /// Writes a key file. If this process is root and another user controls the path, the write runs as

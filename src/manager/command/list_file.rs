@@ -9,7 +9,7 @@ use crate::base::error::Error;
 use crate::base::json::{self, Kind, Value};
 use crate::base::text::{closest_match, encoding};
 use crate::config::{TARGETS_GUESSES, TARGETS_KEYS};
-use crate::fleet::{Fleet, KeyRule, is_json, parse_fleet, parse_list};
+use crate::fleet::{DisabledRows, Fleet, KeyRule, is_json, parse_fleet, parse_list};
 use crate::manager::fleet_file;
 
 /// The fleet file that has the targets of a list with the default name, `fleet.json`.
@@ -81,7 +81,9 @@ pub(super) fn lacks_targets(document: Value<'_>) -> bool {
 
 /// Returns whether the importer understands `text` as JSON, or else finds a target in it.
 fn has_entries(text: &str) -> bool {
-    let Ok(list) = parse_list(text, &Fleet::default(), None) else { return false };
+    let Ok(list) = parse_list(text, &Fleet::default(), None, DisabledRows::Probe) else {
+        return false;
+    };
     json::parse(text.as_bytes()).is_ok() || list.services.iter().any(|row| row.endpoint.is_ok())
 }
 

@@ -34,7 +34,7 @@ the time out of reports.
   maintenance laptop daily 22:00-07:00
   maintenance 'db*' Sun 02:00-04:00 exclude=true title='Weekly backup'
   maintenance group:bakery 2027-12-01T22:00 2027-12-01T23:30",
-    free_max: WORDS_MAX,
+    positionals_max: WORDS_MAX,
 };
 
 /// The windows to show after a command, and what it has changed.

@@ -24,7 +24,7 @@ pub mod menu;
 mod owner;
 pub mod rehearse;
 mod reload;
-pub(crate) mod remove;
+pub mod remove;
 pub mod report;
 mod secret_file;
 pub mod serve;

@@ -33,7 +33,7 @@ pub const PROGRAM: Program = Program {
     opts: &[SINCE, UNTIL, ZONE, CONFIG_IN_USE, DATA, JSON],
     more: "The rules in FILE are compared with the current rules. Without FILE, only the current \
            rules are replayed.",
-    free_max: 1,
+    positionals_max: 1,
 };
 
 /// The operation that replays past results against the alert rules. It runs as the owner of the

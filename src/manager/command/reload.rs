@@ -23,7 +23,7 @@ pub(super) const PROGRAM: Program = Program {
     more: "The manager notices a changed file by itself within seconds. This command waits for the \
            outcome: the exit code is 1 if no manager is running, or if the file is rejected, in \
            which case its problems are printed and the previous configuration stays active.",
-    free_max: 0,
+    positionals_max: 0,
 };
 
 pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {

@@ -61,7 +61,7 @@ A narrow terminal leaves out P99, MTTR, MAX and PROBES; a pipe gets them all.
 --json adds the results of each agent.
 The HTML report of a group is for the customer, and has no private details.
 agent:NAME reports on the line of one site alone, for its provider.",
-    free_max: PATTERNS_MAX,
+    positionals_max: PATTERNS_MAX,
 };
 
 /// Runs the `report` command, which builds a report from the stored history and returns it in the
@@ -93,7 +93,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         let _ = writeln!(io::stderr(), "{warning}");
     }
     if let Some(columns) = terminal::columns().filter(|_| format == Format::Text) {
-        return Ok(report.text_within(columns));
+        return Ok(report.text(columns));
     }
     Ok(if args.flag("--outages") { report.outages_csv() } else { report.render(format) })
 }

@@ -95,7 +95,7 @@ Manage agents:
 
 It checks TCP ports, ping, DNS, web pages, certificates, mail servers, databases, SSH and \
 scheduled jobs.",
-    free_max: 0,
+    positionals_max: 0,
 };
 
 pub const SERVE: Program = Program {
@@ -104,7 +104,7 @@ pub const SERVE: Program = Program {
     usage: &["tcpmon-manager serve [--config FILE] [--data DIR] [options]"],
     opts: MONITORING,
     more: "",
-    free_max: 0,
+    positionals_max: 0,
 };
 
 /// Runs the interactive menu. Attaches to the manager that is using the data directory, or starts a
@@ -169,7 +169,7 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
         zone: machine_zone(),
     };
     // Ignore write errors, so that a closed stdout ends the menu just like the end of input.
-    let _ = menu.run_with(list, &mut Console::on_stdout(&lines(io::stdin())?, &mut io::stdout()));
+    let _ = menu.run(list, &mut Console::on_stdout(&lines(io::stdin())?, &mut io::stdout()));
     Ok(String::new())
 }
 
@@ -229,11 +229,11 @@ fn log_events(core: &Core, mut last_logged: u64) -> ! {
         for event in events {
             // Count the events that were dropped from the in-memory buffer before they could be
             // logged.
-            let skipped = event.no.saturating_sub(last_logged + 1);
+            let skipped = event.seq.saturating_sub(last_logged + 1);
             if skipped > 0 {
                 log::line(format_args!("{skipped} events were skipped: too many at once"));
             }
-            last_logged = event.no;
+            last_logged = event.seq;
             log::line(&event.text);
         }
         if !has_hinted {

@@ -59,7 +59,7 @@ A group's token is the password for its page. To create one for a service:
     token_file=/var/lib/tcpmon-manager/bakery.token
 For a manager in a terminal, put 16 or more random characters into a file with
 mode 600 beside the fleet file, and give its name as token_file.",
-    free_max: SETTINGS_MAX,
+    positionals_max: SETTINGS_MAX,
 };
 
 pub(super) const PAUSE: Program = Program {
@@ -70,7 +70,7 @@ pub(super) const PAUSE: Program = Program {
     more: "A PATTERN is a target's name (* matches any characters), a target's address, or \
            group:NAME. A paused target alerts nobody, and reports count the time as not measured. \
            To stop alerts while the probes go on, use silence or maintenance.",
-    free_max: PATTERNS_MAX,
+    positionals_max: PATTERNS_MAX,
 };
 
 pub(super) const RESUME: Program = Program {
@@ -80,7 +80,7 @@ pub(super) const RESUME: Program = Program {
     opts: &[JSON, CONFIG_IN_USE, DATA],
     more: "A PATTERN is a target's name (* matches any characters), a target's address, or \
            group:NAME.",
-    free_max: PATTERNS_MAX,
+    positionals_max: PATTERNS_MAX,
 };
 
 /// What an edit has changed, and what the user should know about its consequences.

@@ -46,7 +46,7 @@ pub const SILENCE: Program = Program {
            status SITE lists; so does a group that only names a site. Quote wildcards in the \
            shell: \"db*\". A new silence replaces an existing one with the same PATTERN. Without a PATTERN, the \
            command lists what is silenced.",
-    free_max: PATTERNS_MAX,
+    positionals_max: PATTERNS_MAX,
 };
 
 pub const UNSILENCE: Program = Program {
@@ -60,7 +60,7 @@ pub const UNSILENCE: Program = Program {
     ],
     more: "Give the same PATTERN or SITE that you gave to silence, or one that matches several of them.\n\
            To end a maintenance window, run maintenance PATTERN none.",
-    free_max: PATTERNS_MAX,
+    positionals_max: PATTERNS_MAX,
 };
 
 /// Runs the `silence` command inside the running manager. Without patterns, it lists the current

@@ -74,7 +74,7 @@ pub const PROGRAM: Program = Program {
     more: "AGENTS 1/3 means that 1 of the target's 3 agents sees it in this STATE.\n\
            Each location has a column that shows the target's latency from there, or the reason \
            for the failure.",
-    free_max: 1,
+    positionals_max: 1,
 };
 
 /// Forwards the `status` command to the running manager, adding the terminal's width unless
@@ -153,25 +153,21 @@ pub fn summary(core: &Core) -> String {
     )
 }
 
-/// Handles the `status` command in the running manager. With `--check`, it fails if the fleet has
-/// targets but no agents, or nothing that the argument selects.
-pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
-    handle_within(core, args, None)
-}
-
 /// Like [`handle_status`], but leaves out sites and revisions if there is one agent and no group.
 pub(super) fn handle_results(core: &Core, args: &Args) -> Result<String> {
     let fleet = core.fleet();
     let snapshot = core.snapshot_for(Perspective::Screen, core.now());
     if snapshot.agents.len() + snapshot.invited.len() > 1 || !fleet.groups.is_empty() {
-        return handle_status(core, args);
+        return handle_status(core, args, None);
     }
     let tables = single_agent_tables(&snapshot, &core.receivers.all(), &core.exports.rows());
     Ok(notices(core, &snapshot) + &tables)
 }
 
-/// Like [`handle_status`], but shortens the status of the whole fleet to `rows` lines, if given.
-pub(super) fn handle_within(core: &Core, args: &Args, rows: Option<usize>) -> Result<String> {
+/// Handles the `status` command in the running manager, and shortens the status of the whole fleet to
+/// `rows` lines, if given. With `--check`, it fails if the fleet has targets but no agents, or nothing
+/// that the argument selects.
+pub fn handle_status(core: &Core, args: &Args, rows: Option<usize>) -> Result<String> {
     let selectors = resolve_current_titles(args.positionals(), &core.fleet())?;
     if args.flag("--check") {
         if let [selector] = &selectors[..] {
@@ -243,7 +239,7 @@ fn notices(core: &Core, snapshot: &Snapshot) -> String {
 
 /// Returns a hint on how to probe from this host, if the fleet has targets but all of its `agents`
 /// are disconnected.
-pub(crate) fn local_probing_hint(core: &Core, agents: &[AgentStatus]) -> Option<String> {
+pub fn local_probing_hint(core: &Core, agents: &[AgentStatus]) -> Option<String> {
     let fleet = core.fleet();
     let is_gone = |agent: &AgentStatus| agent.is_lost && !agent.is_connected();
     let has_built_in = fleet.agents.iter().any(FleetAgent::is_built_in);

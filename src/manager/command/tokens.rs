@@ -12,7 +12,7 @@ pub(super) fn file_warnings(fleet: &Fleet) -> Vec<String> {
     let groups = fleet.groups.iter().filter_map(|group| group.token_file.as_ref());
     let tokens = groups.chain(fleet.export.iter().filter_map(|rule| rule.token_file.as_ref()));
     let mut errors: Vec<_> = tokens.map(|file| read_token(&fleet.base.join(file)).err()).collect();
-    errors.extend(fleet.alerts.iter().map(|rule| match &rule.way {
+    errors.extend(fleet.alerts.iter().map(|rule| match &rule.method {
         // The message would show the URL, which may be secret.
         DeliveryMethod::WebhookFile { file, .. } if file.contains("://") => {
             Some(format!("the webhook_file of {} is a URL instead of a path", rule.name).into())

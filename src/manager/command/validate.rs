@@ -42,7 +42,7 @@ pub const PROGRAM: Program = Program {
     ],
     more: "Each problem is printed to stderr as FILE:LINE:COLUMN: KEY: MESSAGE. The exit code is 1 \
            if there are any.",
-    free_max: 1,
+    positionals_max: 1,
 };
 
 /// A fleet file that has no problems.
@@ -136,7 +136,7 @@ pub(super) fn content_warnings(
     warnings.extend(fleet.environment_warnings(&environment::variable, effect));
     warnings.extend(fleet.alerts.iter().filter_map(|rule| rule.placeholder_warning()));
     for rule in &fleet.alerts {
-        if opens_secrets || !matches!(rule.way, DeliveryMethod::WebhookFile { .. }) {
+        if opens_secrets || !matches!(rule.method, DeliveryMethod::WebhookFile { .. }) {
             warnings.extend(missing_body_warning(rule, &fleet.base));
         }
     }

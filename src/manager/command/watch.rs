@@ -42,7 +42,7 @@ pub const PROGRAM: Program = Program {
     opts: &[ZONE, DATA],
     more: "Targets on the command line are probed from this host until you press Enter, and \
            nothing is saved. Without targets, the command shows the running manager's results.",
-    free_max: TARGETS_MAX,
+    positionals_max: TARGETS_MAX,
 };
 
 /// Runs the `watch` command. On a terminal, it shows the live view until the user leaves.

@@ -34,7 +34,7 @@ const EXCUSED_WITHIN: Duration = Duration::from_secs(30);
 
 /// The faults that an agent has measured in its own network. The lists are sorted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct NetworkFaults {
+pub struct NetworkFaults {
     pub cuts: Vec<Cut>,
     pub lan: Vec<Suppression>,
     /// The outages of the LAN and the line, which a target's own outage may [span](span_cuts).
@@ -49,7 +49,7 @@ pub(crate) struct NetworkFaults {
 
 /// An uninterrupted series of outages of the line, the LAN or the host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Cut {
+pub struct Cut {
     pub span: Span,
     /// The agent's LANs at the time. Agents before 0.4 record nothing about them.
     pub lans: Option<Lans>,
@@ -62,7 +62,7 @@ pub(crate) struct Cut {
 
 /// The networks that an agent reaches without its line.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Lans {
+pub enum Lans {
     /// The networks that the host's routes show.
     Attached(Vec<Cidr>),
     /// Only the agent's IPv4 address is known. Its LAN is taken to be the /24 around it.

@@ -52,7 +52,7 @@ words! {
 impl Blindness {
     /// Returns a description of the cause, worded to follow the prefix "agent NAME cannot check
     /// TARGETS: ".
-    pub(crate) fn description(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Blindness::Away => "there is no contact with it",
             Blindness::NoResults => "no results arrive from it",
@@ -71,7 +71,7 @@ impl Blindness {
 
 /// The outcome of an agent's latest probe of a target, or the reason why there is no usable result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum LatestProbe {
+pub enum LatestProbe {
     /// There is no result, or it is too old.
     Missing,
     /// The agent skipped the probe because its host was out of resources.
@@ -86,7 +86,7 @@ pub(crate) enum LatestProbe {
 
 /// The facts needed to diagnose why an agent can't tell whether a target is up or down.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct RowEvidence {
+pub struct RowEvidence {
     /// The target's state according to this agent alone.
     pub state: State,
     pub latest: LatestProbe,
@@ -113,14 +113,14 @@ pub(crate) struct RowEvidence {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Diagnosis {
+pub struct Diagnosis {
     pub cause: Blindness,
     /// When to report that the agent can't check the target, unless results arrive first.
     pub due: Wall,
 }
 
 /// Returns why an agent can't tell whether a target is up or down, or `None` if it can.
-pub(crate) fn diagnose(evidence: &RowEvidence) -> Option<Diagnosis> {
+pub fn diagnose(evidence: &RowEvidence) -> Option<Diagnosis> {
     let cause = cause(evidence)?;
     let due = grace_period_end(cause, evidence).max(evidence.lost_at.after(SETTLE_TIME));
     Some(Diagnosis { cause, due })

@@ -59,7 +59,7 @@ pub fn describe(certificate: &Certificate, now: Wall, zone: &Zone) -> String {
 }
 
 /// Like [`describe`], for a certificate that has taken the place of a trusted one.
-pub(crate) fn describe_lost_trust(certificate: &Certificate, now: Wall, zone: &Zone) -> String {
+pub fn describe_lost_trust(certificate: &Certificate, now: Wall, zone: &Zone) -> String {
     match certificate.trust.filter(|_| certificate.flaw.is_none()) {
         Some(trust) => with_server(
             format!("is no longer trusted, because it {}", trust.description()),

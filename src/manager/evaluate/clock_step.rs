@@ -19,7 +19,7 @@ use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct ClockStep {
+pub struct ClockStep {
     /// The earliest timestamp that the step affects.
     pub since: Wall,
     pub by_ms: i64,
@@ -37,11 +37,11 @@ impl ClockStep {
 }
 
 /// A clock that has run this long without a correction is taken to have been right.
-pub(crate) const TRUSTED_AFTER: Duration = Duration::from_secs(86_400);
+pub const TRUSTED_AFTER: Duration = Duration::from_secs(86_400);
 
 /// How long the running manager's clock had gone uncorrected before a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ClockAge {
+pub enum ClockAge {
     /// It was obviously never set.
     Unset,
     /// Less than [`TRUSTED_AFTER`].
@@ -60,7 +60,7 @@ impl ClockAge {
 }
 
 /// A value that may contain times on the manager's clock.
-pub(crate) trait Times {
+pub trait Times {
     /// Moves those of its times that `step` affects.
     fn shift(&mut self, step: ClockStep);
 }

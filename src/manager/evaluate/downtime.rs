@@ -7,16 +7,16 @@ use crate::model::Wall;
 use crate::model::maintenance::Span;
 
 /// Separate outages are one if they add up to this much downtime within [`WINDOW`].
-pub(crate) const OUTAGE_MIN: Duration = Duration::from_secs(180);
-pub(crate) const WINDOW: Duration = Duration::from_secs(600);
+pub const OUTAGE_MIN: Duration = Duration::from_secs(180);
+pub const WINDOW: Duration = Duration::from_secs(600);
 
 /// How long anything may take to return after the dependency, site or line that it needs. A router has to
 /// boot, a camera to start, and a tunnel to reconnect.
-pub(crate) const STARTS_WITHIN: Duration = Duration::from_secs(120);
+pub const STARTS_WITHIN: Duration = Duration::from_secs(120);
 
 /// The earlier outages that count towards a later one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Earlier {
+pub struct Earlier {
     /// The start of the first of them, or of the later outage if there are none.
     pub from: Wall,
     pub downtime: Duration,
@@ -24,7 +24,7 @@ pub(crate) struct Earlier {
 
 /// Returns those of the sorted `outages` that can add up to `threshold` within [`WINDOW`], together with
 /// one that began at `since`. The time between them must fit into the rest of the window.
-pub(crate) fn leading_up_to(outages: &[Span], since: Wall, threshold: Duration) -> Earlier {
+pub fn leading_up_to(outages: &[Span], since: Wall, threshold: Duration) -> Earlier {
     let mut earlier = Earlier { from: since, downtime: Duration::ZERO };
     let mut uptime = Duration::ZERO;
     for outage in outages.iter().rev().filter(|outage| outage.from < since) {
@@ -48,11 +48,7 @@ pub(super) fn grace_for(failure: Span, interval: Duration, now: Wall) -> Duratio
 ///
 /// Each of its sorted `cuts` comes with whether it was a power cut. That restarts the grace, because
 /// everything has to boot again.
-pub(crate) fn grace_end(
-    from: Wall,
-    cuts: impl Iterator<Item = (Span, bool)>,
-    grace: Duration,
-) -> Wall {
+pub fn grace_end(from: Wall, cuts: impl Iterator<Item = (Span, bool)>, grace: Duration) -> Wall {
     let mut end = from.after(grace);
     for (cut, is_power_cut) in cuts.filter(|(cut, _)| from < cut.until) {
         if cut.from > end {

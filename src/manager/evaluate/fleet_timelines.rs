@@ -83,7 +83,7 @@ impl FleetTimelines {
 
     /// Records the address that a row's host name resolves to. Call this after
     /// [`FleetTimelines::set_row`].
-    pub(crate) fn set_resolved(&mut self, row: RowNo, address: Option<IpAddr>) {
+    pub fn set_resolved(&mut self, row: RowNo, address: Option<IpAddr>) {
         match address.filter(|_| self.measured[row].has_failed()) {
             Some(address) => self.resolved.insert(row, address),
             None => self.resolved.remove(&row),
@@ -91,7 +91,7 @@ impl FleetTimelines {
     }
 
     /// Sets the weight of a row's vote. Call this together with [`FleetTimelines::set_row`].
-    pub(crate) fn set_voter(&mut self, row: RowNo, voter: Option<Voter>) {
+    pub fn set_voter(&mut self, row: RowNo, voter: Option<Voter>) {
         match voter {
             Some(voter) => self.voters.insert(row, voter),
             None => self.voters.remove(&row),
@@ -99,7 +99,7 @@ impl FleetTimelines {
     }
 
     /// Returns the state that `target` has at the time `at` if each of its rows casts this `vote`.
-    pub(crate) fn count_votes(
+    pub fn count_votes(
         &self,
         layout: &FleetLayout,
         target: TargetNo,
@@ -124,12 +124,7 @@ impl FleetTimelines {
 
     /// Replaces the faults that an agent has measured in its network. Those from a time in which it
     /// had anchors are ignored.
-    pub(crate) fn set_faults(
-        &mut self,
-        layout: &FleetLayout,
-        agent: AgentNo,
-        mut faults: NetworkFaults,
-    ) {
+    pub fn set_faults(&mut self, layout: &FleetLayout, agent: AgentNo, mut faults: NetworkFaults) {
         let eras = &layout.anchors_over_time[agent];
         let is_anchored = |span: Span| eras.iter().any(|(era, _)| era.contains(span.from));
         faults.cuts.retain(|cut| !is_anchored(cut.span));
@@ -146,24 +141,24 @@ impl FleetTimelines {
     }
 
     /// Returns whether a row is failing, but excused until it has had time to return after the line or the LAN.
-    pub(crate) fn is_in_grace(&self, row: RowNo) -> bool {
+    pub fn is_in_grace(&self, row: RowNo) -> bool {
         self.excused.contains(&row)
     }
 
     /// If the ongoing failure of `row` had another cause at first, returns when it began to count.
-    pub(crate) fn grace_end(&self, row: RowNo) -> Option<Wall> {
+    pub fn grace_end(&self, row: RowNo) -> Option<Wall> {
         self.grace_ends.get(&row).copied()
     }
 
     /// Returns whether a failure of `row` at the time `at` would be excused if the line turned out
     /// to be down.
-    pub(crate) fn needs_line(&self, layout: &FleetLayout, row: RowNo, at: Wall) -> bool {
+    pub fn needs_line(&self, layout: &FleetLayout, row: RowNo, at: Wall) -> bool {
         let lans = self.lans(layout.agents[row]);
         self.candidate(&layout.targets[layout.target_of(row)], row).needs_line(lans, at)
     }
 
     /// Returns the current LANs of `agent`, if it has recorded them.
-    pub(crate) fn lans(&self, agent: AgentNo) -> Option<&Lans> {
+    pub fn lans(&self, agent: AgentNo) -> Option<&Lans> {
         self.faults[agent].lans.as_ref()
     }
 
@@ -190,12 +185,7 @@ impl FleetTimelines {
 
     /// Stores in `context` the periods in which `agent` had anchors, and the periods in which all
     /// of them were down. Anchors are the targets that test an agent's uplink.
-    pub(crate) fn add_anchors(
-        &self,
-        layout: &FleetLayout,
-        agent: AgentNo,
-        context: &mut SiteContext,
-    ) {
+    pub fn add_anchors(&self, layout: &FleetLayout, agent: AgentNo, context: &mut SiteContext) {
         context.anchored = layout.anchors_over_time[agent].iter().map(|(era, _)| *era).collect();
         context.anchors_down = self.uplinks[agent].iter().map(|outage| outage.span).collect();
     }

@@ -40,12 +40,12 @@ impl State {
     }
 
     /// Returns whether this is a measured problem of the target.
-    pub(crate) fn is_problem(self) -> bool {
+    pub fn is_problem(self) -> bool {
         matches!(self, State::Down | State::Slow)
     }
 
     /// Returns whether the target is known to respond in this state.
-    pub(crate) fn responds(self) -> bool {
+    pub fn responds(self) -> bool {
         self.is_responding() == Some(true)
     }
 
@@ -80,7 +80,7 @@ pub struct Health {
     /// results to tell.
     pub decided: Option<(State, Wall)>,
     /// The recent results that can still contribute to a state change, oldest first.
-    pub(crate) recent: VecDeque<(State, Wall)>,
+    pub recent: VecDeque<(State, Wall)>,
     /// The packet loss estimate, which is kept across state changes.
     pub loss: Loss,
 }

@@ -81,10 +81,10 @@ pub struct TargetLayout {
     /// An identifier for the target's host, as returned by [`host_id`].
     pub host: u64,
     /// Whether an uplink outage suppresses the target's failures.
-    pub(crate) uses_network: bool,
+    pub uses_network: bool,
     pub rules: Versioned<Rules>,
     /// The target's IP address over time, which is `None` while it has a host name.
-    pub(crate) literal: Versioned<Option<IpAddr>>,
+    pub literal: Versioned<Option<IpAddr>>,
     /// The target's current and former dependencies, each with the period in which it applied.
     pub parents: Vec<(TargetNo, Span)>,
     /// The targets that depend on this one, or did so in the past.
@@ -208,7 +208,7 @@ impl FleetLayout {
     }
 
     /// Returns the targets that `target` currently depends on, directly or not.
-    pub(crate) fn ancestors(&self, target: TargetNo) -> BTreeSet<TargetNo> {
+    pub fn ancestors(&self, target: TargetNo) -> BTreeSet<TargetNo> {
         let mut found = BTreeSet::new();
         let mut pending = Vec::from_iter(self.parents(target));
         while let Some(parent) = pending.pop() {
@@ -227,7 +227,7 @@ impl FleetLayout {
         self.targets[target].rows.clone().map(RowNo)
     }
 
-    pub(crate) fn rows_of_agent(&self, agent: AgentNo) -> &[RowNo] {
+    pub fn rows_of_agent(&self, agent: AgentNo) -> &[RowNo] {
         &self.rows_by_agent[agent]
     }
 

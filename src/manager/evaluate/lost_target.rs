@@ -17,27 +17,27 @@ use crate::model::stats::Spans;
 use crate::model::{DownWhen, Name, Wall};
 
 /// How long a loss must last to be an incident by itself.
-pub(crate) const SITE_LOSS_MIN: Duration = Duration::from_secs(120);
+pub const SITE_LOSS_MIN: Duration = Duration::from_secs(120);
 
 /// Returns whether `agent` stands for a site, and is more than a point of view. It does if it is among
 /// the `grouped` agents, or is the manager's own beside them.
-pub(crate) fn is_site<'n>(agent: &Name, mut grouped: impl Iterator<Item = &'n Name>) -> bool {
+pub fn is_site<'n>(agent: &Name, mut grouped: impl Iterator<Item = &'n Name>) -> bool {
     grouped.any(|member| member == agent || agent.as_str() == BUILT_IN)
 }
 
 /// Returns whether a site can lose a target with this quorum. A user who has chosen how many agents must
 /// fail has already said whether a single one matters.
-pub(crate) fn applies_to(down_when: DownWhen) -> bool {
+pub fn applies_to(down_when: DownWhen) -> bool {
     down_when == DownWhen::Majority
 }
 
 /// Returns when a target responded, according to the `changes` of its timeline.
-pub(crate) fn reached(changes: &[StateChange]) -> Spans {
+pub fn reached(changes: &[StateChange]) -> Spans {
     periods_in(changes, &[State::Up, State::Slow])
 }
 
 /// Returns the outages in a site's `row`, except before it has reached the target for the first time.
-pub(crate) fn failures(row: &[StateChange]) -> impl Iterator<Item = Span> {
+pub fn failures(row: &[StateChange]) -> impl Iterator<Item = Span> {
     let since_first_reply =
         periods(row).skip_while(|(_, state)| state.is_responding() != Some(true));
     since_first_reply.filter(|(_, state)| *state == State::Down).map(|(span, _)| span)
@@ -47,7 +47,7 @@ pub(crate) fn failures(row: &[StateChange]) -> impl Iterator<Item = Span> {
 ///
 /// Agents notice at different times that a server has failed or returned, so a short part of a longer
 /// failure is left out.
-pub(crate) fn losses(failures: impl Iterator<Item = Span>, reached: &Spans) -> Vec<Span> {
+pub fn losses(failures: impl Iterator<Item = Span>, reached: &Spans) -> Vec<Span> {
     let mut losses = Vec::new();
     for failure in failures {
         let parts = reached.within(failure);
@@ -60,7 +60,7 @@ pub(crate) fn losses(failures: impl Iterator<Item = Span>, reached: &Spans) -> V
 
 /// Extends each of `parts` to the whole failure in `row` that it belongs to. That includes any time in which
 /// the target or a dependency was down for everybody.
-pub(crate) fn whole_failures(row: &[StateChange], parts: &[Span]) -> Spans {
+pub fn whole_failures(row: &[StateChange], parts: &[Span]) -> Spans {
     let parts = Spans::new(parts.to_vec());
     let failures = periods_in(row, &[State::Down, State::Unreachable]);
     let whole = failures.iter().filter(|failure| parts.within(*failure).next().is_some());
@@ -68,14 +68,14 @@ pub(crate) fn whole_failures(row: &[StateChange], parts: &[Span]) -> Spans {
 }
 
 /// Returns the start of the [whole failure](whole_failures) that was going on `at` that time.
-pub(crate) fn failed_since(changes: &[StateChange], at: Wall) -> Wall {
+pub fn failed_since(changes: &[StateChange], at: Wall) -> Wall {
     let moment = Span { from: at, until: at.offset_by(1) };
     whole_failures(changes, &[moment]).iter().next().map_or(at, |failure| failure.from)
 }
 
 /// Returns the incidents among the sorted `losses`: those that have lasted for long enough, and each
 /// series whose downtime adds up.
-pub(crate) fn incidents(losses: &[Span], now: Wall) -> Spans {
+pub fn incidents(losses: &[Span], now: Wall) -> Spans {
     let mut incidents = Vec::new();
     for (index, loss) in losses.iter().enumerate() {
         let length = loss.until.min(now).since(loss.from);
@@ -91,7 +91,7 @@ pub(crate) fn incidents(losses: &[Span], now: Wall) -> Spans {
 
 /// An outage in a site's row, as far as nothing else explains it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct OwnOutage {
+pub struct OwnOutage {
     /// From the start of the first unexplained part to the end of the last.
     pub span: Span,
     /// A period with the same end that is as long as those parts together.
@@ -101,7 +101,7 @@ pub(crate) struct OwnOutage {
 }
 
 /// The timelines that show when a site that used to reach a target failed to by its own fault.
-pub(crate) struct SiteRow<'a> {
+pub struct SiteRow<'a> {
     pub row: &'a Timeline,
     pub target: &'a Timeline,
     /// The site's rows of the target's dependencies.

@@ -15,22 +15,22 @@
 //! here does I/O or reads the clock.
 
 #[macro_use]
-pub(crate) mod clock_step;
+pub mod clock_step;
 
-pub(crate) mod behind_line;
-pub(crate) mod blindness;
+pub mod behind_line;
+pub mod blindness;
 pub mod certificate;
-pub(crate) mod downtime;
+pub mod downtime;
 pub mod fleet_timelines;
 pub mod health;
 pub mod layout;
-pub(crate) mod lost_target;
-pub(crate) mod own_address;
+pub mod lost_target;
+pub mod own_address;
 pub mod packet_loss;
 pub mod quorum;
 pub mod record_router;
 pub mod row;
-pub(crate) mod row_driver;
-pub(crate) mod site;
+pub mod row_driver;
+pub mod site;
 pub mod suppression;
 pub mod timeline;

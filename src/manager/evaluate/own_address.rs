@@ -20,7 +20,7 @@ const PERIODS_MAX: usize = 256;
 
 /// Follows a row's records, to find the periods in which its target was at the agent's own address.
 #[derive(Debug, Default)]
-pub(crate) struct OwnAddress {
+pub struct OwnAddress {
     /// What holds for the next success, or `None` if the records that were read don't show that yet.
     is_own: Option<bool>,
     periods: Vec<Span>,
@@ -65,7 +65,7 @@ impl OwnAddress {
 
 /// What decides the weight of a row's vote.
 #[derive(Debug, Default)]
-pub(crate) struct Voter {
+pub struct Voter {
     pub at_own_address: Spans,
     /// The manager's own agent always counts.
     is_remote: bool,

@@ -23,7 +23,7 @@ const RETRANSMITTED_US: u64 = INITIAL_RTO_US * 4 / 5;
 
 /// The delay that an agent's line currently adds to every handshake, as during a large upload.
 #[derive(Debug, Default)]
-pub(crate) struct LineDelay {
+pub struct LineDelay {
     slow_us: Option<u64>,
     lans: Vec<Cidr>,
 }
@@ -74,7 +74,7 @@ pub struct Loss {
 
 impl Loss {
     /// Records the packets of one probe.
-    pub(crate) fn record(&mut self, packets: Measurement) {
+    pub fn record(&mut self, packets: Measurement) {
         self.last_count = 0;
         match packets {
             Measurement::Connected(us) => {
@@ -96,7 +96,7 @@ impl Loss {
 
     /// Discards the unanswered attempts since the last reply, because they are part of an outage
     /// rather than packet loss.
-    pub(crate) fn discard_unanswered(&mut self) {
+    pub fn discard_unanswered(&mut self) {
         self.unanswered = 0;
     }
 
@@ -129,7 +129,7 @@ impl Loss {
     }
 
     /// Returns the latest probe's packet loss, as the ratio of lost to total packets.
-    pub(crate) fn last_share(&self) -> Ratio {
+    pub fn last_share(&self) -> Ratio {
         // Fast path: most probes send a single packet, so read its bit directly instead of counting
         // the set bits of a `u128`.
         if self.last_count == 1 {
@@ -156,7 +156,7 @@ impl Loss {
 }
 
 /// Returns the highest of several loss ratios, or an empty ratio if there are none.
-pub(crate) fn highest_loss(shares: impl Iterator<Item = Ratio>) -> Ratio {
+pub fn highest_loss(shares: impl Iterator<Item = Ratio>) -> Ratio {
     shares.max_by_key(|share| share.hundredths()).unwrap_or_default()
 }
 

@@ -15,7 +15,7 @@ use std::iter::Peekable;
 
 use super::packet_loss::LineDelay;
 use super::row::RowRecord;
-use super::site::unclassified::{Network, Silence};
+use super::site::unclassified::{Network, Unanswered};
 use crate::base::units::AddressScope;
 use crate::fleet::{Catalogue, CatalogueTarget};
 use crate::model::record::{Body, ReconstructedResults, Record};
@@ -178,7 +178,7 @@ impl RecordRouter {
         let must_buffer =
             (is_undiagnosed && !self.anchored.contains(at)) || self.unanswered.has_waiting(target);
         if must_buffer {
-            let silence = Silence { target: target.clone(), host, distance: scope, began };
+            let silence = Unanswered { target: target.clone(), host, distance: scope, began };
             self.unanswered.silent(silence, (sample.clone(), at, row_record));
             self.release_unanswered(|_| true, began, emit);
         }

@@ -18,7 +18,6 @@ use std::time::Duration;
 use super::health::{Health, State, Streak};
 use super::packet_loss::Loss;
 use super::timeline::{StateChange, Timeline, keep_latest, merge_old_slow_periods};
-use crate::manager::evaluate::clock_step::{ClockStep, Times};
 use crate::model::maintenance::Span;
 use crate::model::{Measurement, Rules, Versioned, Wall};
 
@@ -71,7 +70,7 @@ pub struct RowTimeline {
     /// A dirty flag, which is set on every change and cleared once the timeline has been evaluated.
     pub changed: bool,
     /// Whether the latest result was too old to use when the timeline was last evaluated.
-    pub(crate) is_expired: bool,
+    pub is_expired: bool,
 }
 
 times!(RowTimeline: window, health, last, changes, scheduled_from, scheduled; rules, interval,
@@ -154,12 +153,12 @@ impl RowTimeline {
 
     /// Returns whether the timeline must be evaluated again, and clears the dirty flag. It also
     /// counts as a change if the latest result has become too old to use, or no longer is.
-    pub(crate) fn take_changed(&mut self, is_expired: bool) -> bool {
+    pub fn take_changed(&mut self, is_expired: bool) -> bool {
         let was_expired = std::mem::replace(&mut self.is_expired, is_expired);
         std::mem::take(&mut self.changed) || was_expired != is_expired
     }
 
-    pub(crate) fn has_failed(&self) -> bool {
+    pub fn has_failed(&self) -> bool {
         self.changes.iter().any(|(_, state)| *state == State::Down)
     }
 
@@ -260,12 +259,12 @@ impl RowTimeline {
         }
     }
 
-    pub(crate) fn is_overdue(&self, at: Wall) -> bool {
+    pub fn is_overdue(&self, at: Wall) -> bool {
         self.last.is_some_and(|last| at.since(last) > stale_after(self.validity()))
     }
 
     /// Returns how long the latest result is valid. Shortening the interval doesn't change that.
-    pub(crate) fn validity(&self) -> Duration {
+    pub fn validity(&self) -> Duration {
         self.interval.max(self.former_interval.unwrap_or_default())
     }
 
@@ -313,7 +312,7 @@ impl RowTimeline {
     /// Like [`Self::keep_latest`], but first reduces the number of state changes by treating old
     /// slow periods as up. This stops frequent changes between up and slow from pushing outages out
     /// of the timeline.
-    pub(crate) fn keep_outages(&mut self, limit: usize) {
+    pub fn keep_outages(&mut self, limit: usize) {
         if self.changes.len() > limit {
             merge_old_slow_periods(Arc::make_mut(&mut self.changes), limit);
         }
@@ -326,7 +325,7 @@ impl RowTimeline {
     }
 
     /// Returns whether the latest result counted as slow, whatever the debounced state is.
-    pub(crate) fn is_last_result_slow(&self) -> bool {
+    pub fn is_last_result_slow(&self) -> bool {
         // The recent results are cleared when they end an outage.
         matches!(self.health.recent.back().copied().or(self.decided()), Some((State::Slow, _)))
     }
@@ -334,12 +333,6 @@ impl RowTimeline {
     /// Returns the packet loss estimate.
     pub fn loss(&self) -> &Loss {
         &self.health.loss
-    }
-
-    /// Shifts all timestamps at or after `since` by `by_ms`, to compensate for a clock step.
-    pub fn move_times(&mut self, since: Wall, by_ms: i64) {
-        self.shift(ClockStep { since, by_ms });
-        self.changed = true;
     }
 
     /// Returns when the latest result expires, which is when the next probe is due.

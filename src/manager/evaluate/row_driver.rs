@@ -15,7 +15,7 @@ use crate::model::record::{Body, Record};
 use crate::model::{Name, Sample, Wall};
 
 /// What a record shows about one row.
-pub(crate) enum RowUpdate<'r> {
+pub enum RowUpdate<'r> {
     /// Input for the row's timeline, with the full result if that is available.
     Timeline(RowRecord, Option<&'r Sample>),
     /// A heartbeat's check-in, on the manager's clock. `agent_time` identifies it, because an agent
@@ -29,7 +29,7 @@ pub(crate) enum RowUpdate<'r> {
 
 /// The row of a target. `K` is the key under which the caller keeps it.
 #[derive(Clone, Copy)]
-pub(crate) struct RowRef<'c, K> {
+pub struct RowRef<'c, K> {
     pub target: &'c CatalogueTarget,
     pub key: K,
     /// See [`host_id`](super::record_router::host_id).
@@ -41,7 +41,7 @@ pub(crate) struct RowRef<'c, K> {
 ///
 /// Findings at an address that belongs to another customer at the time `judged_at` are dropped.
 /// Returns the time of the record if it marks a restart of the agent, which concerns all its rows.
-pub(crate) fn apply<'c, K: Copy>(
+pub fn apply<'c, K: Copy>(
     router: &mut RecordRouter,
     matcher: &'c Matcher,
     record: &Record,
@@ -87,7 +87,7 @@ pub(crate) fn apply<'c, K: Copy>(
 }
 
 /// Passes on the results that are still buffered after the last record. See [`apply`].
-pub(crate) fn finish<'c, K>(
+pub fn finish<'c, K>(
     router: &mut RecordRouter,
     matcher: &'c Matcher,
     find: impl Fn(&'c CatalogueTarget) -> Option<RowRef<'c, K>>,

@@ -117,24 +117,6 @@ pub(super) struct Excused {
     pub until: Option<Wall>,
 }
 
-/// Returns the state changes of `timeline` as of `now`. Wherever an uplink or dependency outage in
-/// `causes` explains why the target is down, the state is changed to `replacement`.
-///
-/// If the target stays down after the uplink or dependency recovers, this counts as the target's
-/// own outage after a grace. The second return value is the time at which that grace ends, if
-/// one is running. The caller must call this function again at that time, even if there are no new
-/// results.
-pub fn suppressed(
-    timeline: &Timeline,
-    rules: &Versioned<Rules>,
-    causes: &[Suppression],
-    now: Wall,
-    replacement: State,
-) -> (Vec<StateChange>, Option<Wall>) {
-    let Excused { changes, until } = suppress(timeline, rules, causes, now, replacement);
-    (changes, until.filter(|end| now < *end && *end < Wall::LAST))
-}
-
 /// Like [`suppressed`], but also returns the end of a grace that is over.
 pub(super) fn suppress(
     timeline: &Timeline,
@@ -230,8 +212,9 @@ mod tests {
 
     /// Returns the letters of what was `seen` after the `causes` are applied, and when to look again.
     fn applied(seen: &str, causes: &[Suppression], now: u64) -> (String, Option<Wall>) {
-        let (mut changes, recheck_at) =
-            suppressed(&minutes(seen), &rules(), causes, minute(now), State::Unreachable);
+        let Excused { mut changes, until } =
+            suppress(&minutes(seen), &rules(), causes, minute(now), State::Unreachable);
+        let recheck_at = until.filter(|end| minute(now) < *end && *end < Wall::LAST);
         changes.iter_mut().for_each(|(at, _)| at.0 /= 60_000);
         (text(&changes, seen.len() as u64), recheck_at)
     }

@@ -35,22 +35,19 @@ pub struct Timeline {
 }
 
 /// Iterates over the periods between `changes`, each with its value. The last one never ends.
-pub(crate) fn periods<T: Copy>(changes: &[(Wall, T)]) -> impl Iterator<Item = (Span, T)> {
+pub fn periods<T: Copy>(changes: &[(Wall, T)]) -> impl Iterator<Item = (Span, T)> {
     let ends = changes.iter().skip(1).map(|(at, _)| *at).chain([Wall::ONGOING]);
     changes.iter().zip(ends).map(|(&(from, value), until)| (Span { from, until }, value))
 }
 
 /// Returns the time during which `changes` show one of `states`.
-pub(crate) fn periods_in(changes: &[StateChange], states: &[State]) -> Spans {
+pub fn periods_in(changes: &[StateChange], states: &[State]) -> Spans {
     let matching = periods(changes).filter(|(_, state)| states.contains(state));
     Spans::new(matching.map(|(span, _)| span).collect())
 }
 
 /// Returns `changes` with everything outside `spans` replaced by [`State::Stale`].
-pub(crate) fn restrict<'c>(
-    changes: Cow<'c, [StateChange]>,
-    spans: &Spans,
-) -> Cow<'c, [StateChange]> {
+pub fn restrict<'c>(changes: Cow<'c, [StateChange]>, spans: &Spans) -> Cow<'c, [StateChange]> {
     if changes.first().is_none_or(|(from, _)| spans.covers(Span { from: *from, ..Span::ALL })) {
         return changes;
     }
@@ -71,11 +68,7 @@ pub(crate) fn restrict<'c>(
 }
 
 /// Returns the changes that equal `top` within `spans`, and `base` at other times.
-pub(crate) fn overlay(
-    base: &[StateChange],
-    top: &[StateChange],
-    spans: &Spans,
-) -> Vec<StateChange> {
+pub fn overlay(base: &[StateChange], top: &[StateChange], spans: &Spans) -> Vec<StateChange> {
     let mut times: Vec<Wall> = base.iter().chain(top).map(|(at, _)| *at).collect();
     times.extend(
         spans.iter().flat_map(|span| [span.from, span.until]).filter(|at| *at < Wall::LAST),
@@ -96,7 +89,7 @@ pub(crate) fn overlay(
 
 impl Timeline {
     /// Returns the timeline as if nothing had been scheduled or measured outside `spans`.
-    pub(crate) fn restricted_to(self, spans: &Spans) -> Timeline {
+    pub fn restricted_to(self, spans: &Spans) -> Timeline {
         let scheduled = self.scheduled.iter().flat_map(|span| spans.within(*span)).collect();
         let changes = match restrict(Cow::Borrowed(&self.changes), spans) {
             Cow::Borrowed(_) => Arc::clone(&self.changes),
@@ -123,7 +116,7 @@ impl Timeline {
     }
 
     /// Returns whether the most recent state is up or slow.
-    pub(crate) fn responds(&self) -> bool {
+    pub fn responds(&self) -> bool {
         self.state().responds()
     }
 
@@ -186,7 +179,7 @@ impl Timeline {
 }
 
 /// Drops the oldest items of a chronological list, so that at most `limit` remain.
-pub(crate) fn keep_latest<T>(list: &mut Vec<T>, limit: usize) {
+pub fn keep_latest<T>(list: &mut Vec<T>, limit: usize) {
     if list.len() > limit {
         list.drain(..list.len() - limit);
     }
@@ -195,7 +188,7 @@ pub(crate) fn keep_latest<T>(list: &mut Vec<T>, limit: usize) {
 /// Tries to shorten `changes` to `limit` entries by treating the oldest slow periods as up. This
 /// preserves the uptime, whereas dropping the oldest changes would lose outages. The newer half of
 /// `changes` is never modified, so the result may still exceed `limit`.
-pub(crate) fn merge_old_slow_periods(changes: &mut Vec<StateChange>, limit: usize) {
+pub fn merge_old_slow_periods(changes: &mut Vec<StateChange>, limit: usize) {
     while changes.len() > limit {
         let older_half = &changes[..changes.len() / 2];
         let slow_period = older_half.windows(3).position(|states| {

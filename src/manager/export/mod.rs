@@ -159,7 +159,7 @@ impl Exports {
     /// Returns the status of each export, for use in alerts. Each status is a pair of the export's
     /// condition (`Fine` if it is enabled, `Trouble` if not) and the reason why it is disabled. The
     /// reason is empty for an enabled export.
-    pub(crate) fn conditions(&self) -> BTreeMap<Subject, (Option<TimedCondition>, String)> {
+    pub fn conditions(&self) -> BTreeMap<Subject, (Option<TimedCondition>, String)> {
         lock(&self.conditions).clone()
     }
 
@@ -442,7 +442,7 @@ mod tests {
 
     impl Exports {
         /// Returns the lines that the export `name` has yet to send.
-        pub(crate) fn unsent(&self, manager: &Shared, name: &Name) -> String {
+        pub fn unsent(&self, manager: &Shared, name: &Name) -> String {
             let export = Arc::clone(&lock(&self.running)[name]);
             let mut outbox = Outbox::default();
             while export.collect(manager, &mut outbox).unwrap() {}

@@ -3,8 +3,8 @@
 //! The data directory holds a copy of the last fleet file that was applied, so that a manager can
 //! still start if the file has become invalid. It also holds the catalogue.
 
-pub(crate) mod pins;
-pub(crate) mod webhook_format;
+pub mod pins;
+pub mod webhook_format;
 
 use std::cell::RefCell;
 use std::collections::HashSet;
@@ -98,7 +98,7 @@ pub fn read_bytes(path: &Path) -> Result<Vec<u8>> {
 ///
 /// Key files are not checked in the first case, because root would have to open paths that the
 /// other user has chosen.
-pub(crate) fn effective_key_rule(path: &Path, rule: KeyRule) -> KeyRule {
+pub fn effective_key_rule(path: &Path, rule: KeyRule) -> KeyRule {
     if Owner::controlling(path).is_some() { KeyRule::Waived } else { rule }
 }
 
@@ -110,13 +110,13 @@ pub fn parse_and_check(bytes: &[u8], path: &Path, rule: KeyRule) -> Result<Fleet
 
 /// Whether a check opens the key files that its [`KeyRule`] requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum KeyFiles {
+pub enum KeyFiles {
     Open,
     Skip,
 }
 
 /// Like [`parse_and_check`], but returns the problems one by one.
-pub(crate) fn find_problems(
+pub fn find_problems(
     bytes: &[u8],
     path: &Path,
     rule: KeyRule,
@@ -134,7 +134,7 @@ pub(crate) fn find_problems(
 }
 
 /// Combines the problems of a fleet file into an error with one line per problem.
-pub(crate) fn list_problems(path: &Path, problems: Vec<Problem>) -> Error {
+pub fn list_problems(path: &Path, problems: Vec<Problem>) -> Error {
     let mut lines = Vec::new();
     for problem in problems {
         // If the problem has a position, it starts with `line:column:`. Omit the space in that
@@ -150,26 +150,8 @@ pub fn read(path: &Path) -> Result<Fleet> {
     check(path, KeyRule::Waived)
 }
 
-/// Applies `change` to a fleet file, creating the file if it does not exist.
-///
-/// If another process modifies the file in the meantime, `change` is called again on the new
-/// content. If the result contains a secret, or a possible secret that is new, other users lose
-/// access to the file.
-///
-/// # Errors
-///
-/// Fails if `change` does, or if the fleet is invalid before or after the change. The file is then
-/// left untouched.
-pub fn change<T>(
-    path: &Path,
-    rule: KeyRule,
-    change: impl FnMut(&mut Fleet) -> Result<T>,
-) -> Result<T> {
-    revise(path, None, rule, change).map(|(output, _)| output)
-}
-
 /// A saved change to a fleet file.
-pub(crate) struct Revision {
+pub struct Revision {
     /// The previous content, or `None` if the file is new.
     pub before: Option<Vec<u8>>,
     after: String,
@@ -180,13 +162,13 @@ pub(crate) struct Revision {
 impl Revision {
     /// Restores the previous content and mode. Returns `false` if there was no file, or if another
     /// process has changed it since.
-    pub(crate) fn undo(&self, path: &Path) -> Result<bool> {
+    pub fn undo(&self, path: &Path) -> Result<bool> {
         let Some(before) = &self.before else { return Ok(false) };
         replace(path, self.after.as_bytes(), before, self.withdrawn)
     }
 
     /// Saves the change again after [`Revision::undo`].
-    pub(crate) fn redo(&self, path: &Path) -> Result<()> {
+    pub fn redo(&self, path: &Path) -> Result<()> {
         let before = self.before.as_deref().unwrap_or_default();
         let others = self.withdrawn.and(Some(OthersAccess::NONE));
         if replace(path, before, self.after.as_bytes(), others)? {
@@ -196,14 +178,24 @@ impl Revision {
     }
 
     /// Returns whether the change has closed the file to other users.
-    pub(crate) fn made_private(&self) -> bool {
+    pub fn made_private(&self) -> bool {
         self.withdrawn.is_some_and(OthersAccess::can_read)
     }
 }
 
-/// Like [`change`], but also returns what was saved, or `None` if the fleet is as it was. The
-/// manager whose data directory is `data` keeps its access to the file.
-pub(crate) fn revise<T>(
+/// Applies `change` to a fleet file, creating the file if it does not exist. Also returns what
+/// was saved, or `None` if the fleet is as it was. The manager whose data directory is `data` keeps
+/// its access to the file.
+///
+/// If another process modifies the file in the meantime, `change` is called again on the new
+/// content. If the result contains a secret, or a possible secret that is new, other users lose
+/// access to the file.
+///
+/// # Errors
+///
+/// Fails if `change` does, or if the fleet is invalid before or after the change. The file is then
+/// left untouched.
+pub fn change<T>(
     path: &Path,
     data: Option<&Path>,
     rule: KeyRule,
@@ -218,7 +210,7 @@ pub(crate) fn revise<T>(
 }
 
 /// Parses the `text` that an edit would write to `path`, and fails if it has any problem.
-pub(crate) fn check_edited(text: &str, path: &Path, rule: KeyRule) -> Result<Fleet> {
+pub fn check_edited(text: &str, path: &Path, rule: KeyRule) -> Result<Fleet> {
     if text.len() > FLEET_BYTES_MAX {
         let limit = format_size(FLEET_BYTES_MAX as u64);
         return Err(Error::new(format!("{} would be larger than {limit}", path.display())));
@@ -231,7 +223,7 @@ pub(crate) fn check_edited(text: &str, path: &Path, rule: KeyRule) -> Result<Fle
     })
 }
 
-/// The non-generic part of [`revise`], which is compiled only once.
+/// The non-generic part of [`change`], which is compiled only once.
 fn revise_file(
     path: &Path,
     data: Option<&Path>,
@@ -375,7 +367,7 @@ fn warn_if_exposed(
 
 /// Returns a warning if all users can read the file at `path`, and its `fleet` has a secret that is
 /// more than a possible one. `data` is the data directory of the manager that needs to read it.
-pub(crate) fn exposure_warning(fleet: &Fleet, path: &Path, data: Option<&Path>) -> Option<String> {
+pub fn exposure_warning(fleet: &Fleet, path: &Path, data: Option<&Path>) -> Option<String> {
     let secrets = Some(WrittenSecrets::of(fleet)).filter(WrittenSecrets::has_certain)?;
     describe_exposure(path, &secrets, OutsideReader::of(path, data))
 }
@@ -400,7 +392,7 @@ fn describe_exposure(
 }
 
 /// Prints a line on stderr, but only once, because one command may make several edits.
-pub(crate) fn print_notice(line: &str) {
+pub fn print_notice(line: &str) {
     thread_local! {
         static PRINTED: RefCell<HashSet<String>> = RefCell::default();
     }
@@ -409,7 +401,7 @@ pub(crate) fn print_notice(line: &str) {
     }
 }
 
-pub(crate) fn is_same_file(first: &Path, second: &Path) -> bool {
+pub fn is_same_file(first: &Path, second: &Path) -> bool {
     resolve(&absolute_path(first)) == resolve(&absolute_path(second))
 }
 
@@ -520,7 +512,7 @@ fn has_been_used(data: &Path) -> bool {
 
 /// Saves the catalogue. The supplement comes first, because it may be newer than the main file but
 /// not older.
-pub(crate) fn save_catalogue(data: &Path, catalogue: &Catalogue) -> Result<()> {
+pub fn save_catalogue(data: &Path, catalogue: &Catalogue) -> Result<()> {
     let CatalogueFiles { main, supplement } = catalogue_files(data);
     let contents = catalogue.to_files();
     if !has_content(supplement.path(), contents.supplement.as_bytes()) {
@@ -532,7 +524,7 @@ pub(crate) fn save_catalogue(data: &Path, catalogue: &Catalogue) -> Result<()> {
 }
 
 /// Updates the copy of the catalogue's superseded entries, which only an archive needs.
-pub(crate) fn save_superseded(data: &Path, catalogue: &Catalogue) -> Result<()> {
+pub fn save_superseded(data: &Path, catalogue: &Catalogue) -> Result<()> {
     let file = catalogue_file(data, SUPERSEDED_FILE);
     let has_archive = files::exists(&data.join("archive"));
     let text = if has_archive { catalogue.superseded_text() } else { String::new() };
@@ -544,7 +536,7 @@ pub(crate) fn save_superseded(data: &Path, catalogue: &Catalogue) -> Result<()> 
 
 /// Backs up the catalogue's damaged files before their damaged lines are dropped. Returns the paths
 /// of the backups, as text.
-pub(crate) fn back_up_catalogue(data: &Path, now: Wall) -> Result<String> {
+pub fn back_up_catalogue(data: &Path, now: Wall) -> Result<String> {
     let CatalogueFiles { main, supplement } = catalogue_files(data);
     let (_, damaged) = read_catalogue(data, now)?;
     let mut backups = Vec::new();
@@ -590,13 +582,13 @@ pub fn save_copy(data: &Path, path: &Path, bytes: &[u8]) -> Result<()> {
 }
 
 /// Returns the file in which `remove` keeps the fleet file as it was, until the next edit.
-pub(crate) fn previous_path(data: &Path) -> PathBuf {
+pub fn previous_path(data: &Path) -> PathBuf {
     data.join("fleet.previous")
 }
 
 /// Saves the input as the [previous fleet file](previous_path) of a data directory, or deletes that
 /// file if the input is empty.
-pub(crate) const KEEP_PREVIOUS: FileOperation = FileOperation("@keep-previous", |data, bytes| {
+pub const KEEP_PREVIOUS: FileOperation = FileOperation("@keep-previous", |data, bytes| {
     if bytes.is_empty() {
         files::remove(&previous_path(data))?;
     } else {
@@ -607,7 +599,7 @@ pub(crate) const KEEP_PREVIOUS: FileOperation = FileOperation("@keep-previous", 
 });
 
 /// Deletes the [previous fleet file](previous_path), which would undo later edits too.
-pub(crate) fn discard_previous(data: &Path) -> Result<()> {
+pub fn discard_previous(data: &Path) -> Result<()> {
     if files::exists(&previous_path(data)) {
         KEEP_PREVIOUS.run(data, b"")?;
     }
@@ -628,13 +620,13 @@ pub fn load_copy(data: &Path, path: &Path, rule: KeyRule, now: Wall) -> Option<F
 
 /// Returns the file in which a running manager that misses its fleet file at `path` names its data
 /// directory, so that a command without `--data` can find it.
-pub(crate) fn missing_marker(path: &Path) -> PathBuf {
+pub fn missing_marker(path: &Path) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     path.with_file_name(format!(".{name}.missing"))
 }
 
 /// Creates the [`missing_marker`] if the file at `path` is missing, and otherwise removes it.
-pub(crate) fn update_missing_marker(data: &Path, path: &Path) {
+pub fn update_missing_marker(data: &Path, path: &Path) {
     let marker = missing_marker(path);
     // Ignore errors. A command finds the installed service, which can't write there, without it.
     let _ = match (files::exists(path), files::exists(&marker)) {
@@ -651,7 +643,7 @@ pub fn last_path_file(data: &Path) -> PathBuf {
 }
 
 /// Reads a `file` in the data directory `data`, as the owner of that directory.
-pub(crate) fn read_record(data: &Path, file: &Path) -> Option<Vec<u8>> {
+pub fn read_record(data: &Path, file: &Path) -> Option<Vec<u8>> {
     // Reject anything but a regular file, because opening a named pipe would block. If root is
     // reading another user's directory, leave this check to `READ.run` below.
     if Owner::controlling(data).is_none() && !file.is_file() {
@@ -762,7 +754,7 @@ mod tests {
             let mode = || std::fs::metadata(&path).unwrap().permissions().mode() & 0o777;
             std::fs::write(&path, before).unwrap();
             std::fs::set_permissions(&path, PermissionsExt::from_mode(0o644)).unwrap();
-            let revised = revise(&path, None, KeyRule::Waived, |fleet| {
+            let revised = change(&path, None, KeyRule::Waived, |fleet| {
                 *fleet = parse_fleet(after.as_bytes(), KeyRule::Waived).unwrap();
                 Ok(())
             });

@@ -9,12 +9,12 @@ use crate::fleet::{Fleet, Placements};
 use crate::net::position::HostNetwork;
 use crate::sys::files::StateFile;
 
-pub(crate) fn file(data: &Path) -> StateFile {
+pub fn file(data: &Path) -> StateFile {
     StateFile::new(data.join("pinned.json"), "a list of pinned targets").with_limit(FLEET_BYTES_MAX)
 }
 
 /// Assigns the targets of `fleet` as the manager that uses `data` does, without writing anything.
-pub(crate) fn assign(data: &Path, fleet: &mut Fleet) {
+pub fn assign(data: &Path, fleet: &mut Fleet) {
     let mut placements: Placements = file(data).read_or_default();
     placements.adopt(fleet);
     placements.locate(fleet, None, &|_| None);
@@ -24,7 +24,7 @@ pub(crate) fn assign(data: &Path, fleet: &mut Fleet) {
 
 /// Returns the placements with which a manager will assign new targets of `fleet`. `bytes` is the
 /// content of its [`file()`], or empty if it has none.
-pub(crate) fn foresee(bytes: &[u8], fleet: &Fleet) -> Placements {
+pub fn foresee(bytes: &[u8], fleet: &Fleet) -> Placements {
     let saved = json::parse(bytes).ok().and_then(|value| Placements::read(&value).ok());
     let mut placements = saved.unwrap_or_default();
     // The manager's own view counts, because a command may run in another container.
@@ -34,7 +34,7 @@ pub(crate) fn foresee(bytes: &[u8], fleet: &Fleet) -> Placements {
 }
 
 /// Returns the manager's IPv4 LANs, if they are known.
-pub(crate) fn lans() -> Option<Vec<Cidr>> {
+pub fn lans() -> Option<Vec<Cidr>> {
     // Unit tests must not depend on the network of the machine that runs them.
     if cfg!(test) { None } else { HostNetwork::read()?.home_networks() }
 }

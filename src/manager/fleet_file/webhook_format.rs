@@ -14,23 +14,23 @@ use crate::model::alert::{AlertRule, DeliveryMethod, Endpoint, PayloadFormat};
 use crate::sys::environment;
 
 /// Returns the list of everything that `body` can be.
-pub(crate) fn choices() -> String {
+pub fn choices() -> String {
     format!("{} or a template", PayloadFormat::names().join(", "))
 }
 
 /// What to do about the format of a receiver that has been given a URL, but no `body`.
-pub(crate) enum Advice {
+pub enum Advice {
     Set(Setting),
     Hint(String),
 }
 
 /// Returns the advice for `rule`, which was `old` before the edit. `base` is the fleet file's
 /// directory.
-pub(crate) fn advise(old: Option<&AlertRule>, rule: &AlertRule, base: &Path) -> Option<Advice> {
+pub fn advise(old: Option<&AlertRule>, rule: &AlertRule, base: &Path) -> Option<Advice> {
     let name = &rule.name;
-    let format = rule.form()?;
+    let format = rule.format()?;
     let url = url_of(rule, base, &|_| None)?;
-    let old = old.filter(|old| old.form().is_some());
+    let old = old.filter(|old| old.format().is_some());
     let is_same_host = old
         .and_then(|old| url_of(old, base, &|_| None))
         .is_some_and(|it| it.address.host == url.address.host);
@@ -70,8 +70,8 @@ pub(crate) fn advise(old: Option<&AlertRule>, rule: &AlertRule, base: &Path) -> 
 }
 
 /// Returns a warning if `rule` has no `body`, and so sends JSON to a service with a format of its own.
-pub(crate) fn missing_body_warning(rule: &AlertRule, base: &Path) -> Option<String> {
-    if rule.is_json_explicit || rule.form() != Some(&PayloadFormat::Json) {
+pub fn missing_body_warning(rule: &AlertRule, base: &Path) -> Option<String> {
+    if rule.is_json_explicit || rule.format() != Some(&PayloadFormat::Json) {
         return None;
     }
     let service = PayloadFormat::of_service(&url_of(rule, base, &environment::variable)?)?;
@@ -84,7 +84,7 @@ pub(crate) fn missing_body_warning(rule: &AlertRule, base: &Path) -> Option<Stri
 /// Returns a webhook's URL. A digit stands in for each variable that `environment` lacks, because
 /// only the manager may know its value.
 fn url_of(rule: &AlertRule, base: &Path, environment: Environment<'_>) -> Option<HttpUrl> {
-    let endpoint: Endpoint<HttpUrl> = match &rule.way {
+    let endpoint: Endpoint<HttpUrl> = match &rule.method {
         DeliveryMethod::Webhook { url, .. } => {
             url.resolve(&|name| environment(name).or_else(|| Some("1".to_string()))).ok()?
         }

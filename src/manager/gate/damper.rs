@@ -9,7 +9,7 @@ use crate::model::Wall;
 
 /// An alert about a poor line or an unstable subject, which stays open between episodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Damper {
+pub struct Damper {
     /// When the trouble began, while its alert is open.
     pub open_since: Option<Wall>,
     /// When a symptom was last seen while the alert was open.

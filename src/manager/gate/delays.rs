@@ -23,80 +23,80 @@ const fn hours(count: u64) -> Duration {
 }
 
 /// `maintenance`: how long afterwards a job that has missed its turn may stay muted.
-pub(crate) const MISSED_TURN: Duration = hours(1);
+pub const MISSED_TURN: Duration = hours(1);
 /// `uncertain`: how long an outage waits for an agent's first report on the target.
-pub(crate) const FIRST_REPORT: Duration = seconds(15);
+pub const FIRST_REPORT: Duration = seconds(15);
 /// `uncertain`: how long an outage waits while a dependency or the line may turn out to be down. With the
 /// same `interval` as the target, a dependency needs up to one to fail, and half of another to confirm that.
-pub(crate) fn uncertain(interval: Duration) -> Duration {
+pub fn uncertain(interval: Duration) -> Duration {
     (interval * 2).clamp(minutes(1), minutes(10))
 }
 /// `old-result`: how long an alert waits for the next result of a target with these `settings`.
-pub(crate) fn next_result(settings: &ProbeSettings) -> Duration {
+pub fn next_result(settings: &ProbeSettings) -> Duration {
     (settings.interval + settings.timeout).min(minutes(6))
 }
 /// `old-result`: how long a failure counts towards a threshold without another.
-pub(crate) const FAILURE_COUNTS_FOR: Duration = INTERVAL_DEFAULT;
+pub const FAILURE_COUNTS_FOR: Duration = INTERVAL_DEFAULT;
 /// `uncertain`: how long a past outage waits for the target's other agents after one has connected.
-pub(crate) const OTHER_BACKLOGS: Duration = minutes(1);
+pub const OTHER_BACKLOGS: Duration = minutes(1);
 /// `grace`: how long things may take to return after what they need, and to stop before it.
-pub(crate) const GRACE: Duration = downtime::STARTS_WITHIN;
+pub const GRACE: Duration = downtime::STARTS_WITHIN;
 /// `grace`: how long a site's lost target may take to return after the agent's connection.
-pub(crate) const GRACE_AFTER_RECONNECT: Duration = seconds(30);
+pub const GRACE_AFTER_RECONNECT: Duration = seconds(30);
 /// `absent-vote`: how long an absent agent's vote for down or slow stands.
-pub(crate) const ABSENT_VOTE: Duration = minutes(10);
+pub const ABSENT_VOTE: Duration = minutes(10);
 /// `partial`: how long a site must fail to reach a target that others reach.
-pub(crate) const LOST_TARGET: Duration = SITE_LOSS_MIN;
+pub const LOST_TARGET: Duration = SITE_LOSS_MIN;
 /// `partial`: how long other agents must disagree about a target, and how long its recovery may wait for a site.
-pub(crate) const PARTIAL: Duration = minutes(10);
+pub const PARTIAL: Duration = minutes(10);
 /// `own-line`: how long the built-in agent may take to find that its line shares a site's symptom.
-pub(crate) const OWN_SYMPTOM: Duration = minutes(2);
+pub const OWN_SYMPTOM: Duration = minutes(2);
 /// `own-line`: the same for mild loss, which takes longer to prove.
-pub(crate) const OWN_MILD_LOSS: Duration = minutes(15);
+pub const OWN_MILD_LOSS: Duration = minutes(15);
 /// `reconnect`: how long an agent may take to connect after the manager has been away.
-pub(crate) const RECONNECT: Duration = minutes(1);
+pub const RECONNECT: Duration = minutes(1);
 /// `reconnect`: the same after a quick restart, in addition to the length of the stop.
-pub(crate) const RECONNECT_AFTER_RESTART: Duration = seconds(20);
+pub const RECONNECT_AFTER_RESTART: Duration = seconds(20);
 /// `new-address`: how long the sites may take to find the manager, less the receiver's wait.
-pub(crate) const NEW_ADDRESS: Duration = minutes(3).saturating_sub(AWAY_WAIT);
+pub const NEW_ADDRESS: Duration = minutes(3).saturating_sub(AWAY_WAIT);
 
 /// `unsteady`: a shorter outage is a blink, and a shorter return doesn't make the next outage a repeat.
-pub(crate) const BLINK: Duration = SIGNIFICANT;
+pub const BLINK: Duration = SIGNIFICANT;
 /// `unsteady`: the same as the manager sees it, because a lost connection outlasts its cause.
-pub(crate) const SEEN_BLINK: Duration = BLINK.saturating_add(AWAY_WAIT);
+pub const SEEN_BLINK: Duration = BLINK.saturating_add(AWAY_WAIT);
 /// `unsteady`: this many blinks within [`WINDOW`] make their subject unstable.
-pub(crate) const BLINKS: usize = 3;
+pub const BLINKS: usize = 3;
 /// `unsteady`: how long after an outage of a site the next one is a repeat. That spans a nightly
 /// reconnection, even if its time varies or the clocks change.
-pub(crate) const SITE_REPEATS_WITHIN: Duration = hours(26);
+pub const SITE_REPEATS_WITHIN: Duration = hours(26);
 /// `unsteady`: other subjects have repeats after this many outages, each within [`REPEATS_WITHIN`] of the last.
-pub(crate) const REPEATS_AFTER: usize = 3;
+pub const REPEATS_AFTER: usize = 3;
 /// `lull` too: how long such a subject must work for its notice to end.
-pub(crate) const REPEATS_WITHIN: Duration = hours(1);
+pub const REPEATS_WITHIN: Duration = hours(1);
 /// `unsteady`: this much downtime within [`WINDOW`] is an outage.
-pub(crate) const DOWNTIME: Duration = downtime::OUTAGE_MIN;
+pub const DOWNTIME: Duration = downtime::OUTAGE_MIN;
 /// `damping` too: how long a recovery must last if its outage came as soon after another.
-pub(crate) const WINDOW: Duration = downtime::WINDOW;
+pub const WINDOW: Duration = downtime::WINDOW;
 /// `damping`: how long the recovery from any other repeat must last.
-pub(crate) const RECOVERY: Duration = seconds(90);
+pub const RECOVERY: Duration = seconds(90);
 /// The first relapse of this length gets a reminder, however long the earlier outages were.
-pub(crate) const LONG_RELAPSE: Duration = minutes(30);
+pub const LONG_RELAPSE: Duration = minutes(30);
 /// `damping`: a slow target. The time is extended to [`SLOW_TARGET_PROBES`] intervals.
-pub(crate) const SLOW_TARGET: Duration = minutes(5);
-pub(crate) const SLOW_TARGET_PROBES: u32 = 6;
+pub const SLOW_TARGET: Duration = minutes(5);
+pub const SLOW_TARGET_PROBES: u32 = 6;
 /// `damping`: how long a bad certificate that has come back must be absent.
-pub(crate) const RETURNED_CERTIFICATE: Duration = hours(1);
+pub const RETURNED_CERTIFICATE: Duration = hours(1);
 /// `lull`: how long a poor line must be good again.
-pub(crate) const POOR_LINE: Duration = EPISODE_PAUSE;
+pub const POOR_LINE: Duration = EPISODE_PAUSE;
 /// `lull`: the same if the trouble has returned within this time. Three days span the weekend of a line
 /// that is only busy on working days.
-pub(crate) const CHRONIC: Duration = hours(72);
+pub const CHRONIC: Duration = hours(72);
 /// How often people may hear that a chronically poor line has become worse.
-pub(crate) const CHRONIC_NEWS: Duration = hours(24);
+pub const CHRONIC_NEWS: Duration = hours(24);
 
 /// A site's problem is noticed late, so its `group_wait` counts from its start. At least this much
 /// remains, which is enough for other sites that fail with it to be noticed.
-pub(crate) const LATE_WAIT: Duration = seconds(5);
+pub const LATE_WAIT: Duration = seconds(5);
 /// The same for a lost connection. The agent may have sent nothing for a keepalive interval before
 /// the cut, so it can time out that much later than the manager, and only then reconnects.
-pub(crate) const AWAY_WAIT: Duration = seconds(KEEPALIVE_INTERVAL_S + 1);
+pub const AWAY_WAIT: Duration = seconds(KEEPALIVE_INTERVAL_S + 1);

@@ -17,17 +17,17 @@
 //! | [`damper`] | how long a warning stays open if its trouble keeps coming back |
 //! | [`urgency`] | which messages wake people |
 
-pub(crate) mod damper;
-pub(crate) mod delays;
+pub mod damper;
+pub mod delays;
 mod rules;
 mod series;
-pub(crate) mod site;
-pub(crate) mod target;
-pub(crate) mod unsteady;
-pub(crate) mod urgency;
+pub mod site;
+pub mod target;
+pub mod unsteady;
+pub mod urgency;
 
 use rules::Holds;
-pub(crate) use rules::{Hold, Rule};
+pub use rules::{Hold, Rule};
 
 use crate::manager::silences::Cause;
 use crate::model::Wall;
@@ -37,7 +37,7 @@ use urgency::Stakes;
 
 /// What is known about one subject.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Facts {
+pub struct Facts {
     /// The latest condition that no rule holds back, if current results confirm it.
     pub condition: Option<TimedCondition>,
     /// If `condition` is the notice of an [unstable](unsteady) subject, when its latest outage ended.
@@ -91,18 +91,18 @@ pub enum Verdict {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Announcement {
-    pub(crate) is: TimedCondition,
-    pub(crate) urgency: Urgency,
+    pub is: TimedCondition,
+    pub urgency: Urgency,
     /// If it is the warning that stands for the short outages of an unstable subject, when the latest ended.
-    pub(crate) notice_at: Option<Wall>,
+    pub notice_at: Option<Wall>,
     /// See [`Facts`] for these three.
-    pub(crate) recovered_at: Option<Wall>,
-    pub(crate) relapsed_at: Option<Wall>,
-    pub(crate) is_chronic: bool,
+    pub recovered_at: Option<Wall>,
+    pub relapsed_at: Option<Wall>,
+    pub is_chronic: bool,
 }
 
 /// Returns the verdict on the subject of `facts`.
-pub(crate) fn decide(facts: Facts, now: Wall) -> Verdict {
+pub fn decide(facts: Facts, now: Wall) -> Verdict {
     let known = facts.condition.map(|is| {
         let notice_at = facts.notice_at.filter(|_| is.condition == Condition::Flapping);
         Announcement {
@@ -126,7 +126,7 @@ pub(crate) fn decide(facts: Facts, now: Wall) -> Verdict {
 }
 
 /// Returns the hold that decides, if any rule applies.
-pub(crate) fn hold(facts: &Facts, now: Wall) -> Option<Hold> {
+pub fn hold(facts: &Facts, now: Wall) -> Option<Hold> {
     Holds::at(now)
         .and(facts.holds.iter().copied())
         .muted(facts.muted, facts.muted_site)
@@ -142,7 +142,7 @@ pub(crate) fn hold(facts: &Facts, now: Wall) -> Option<Hold> {
 
 impl Verdict {
     /// Returns what a receiver should know now, or `None` if whatever it was last told stands.
-    pub(crate) fn announcement(self) -> Option<Announcement> {
+    pub fn announcement(self) -> Option<Announcement> {
         match self {
             Verdict::Tell(announcement) => Some(announcement),
             Verdict::Hold { hold, known } => known.filter(|_| !hold.mutes()),
@@ -158,23 +158,23 @@ impl Verdict {
     }
 
     /// Returns the latest condition. One that is muted may still resolve an incident.
-    pub(crate) fn known(self) -> Option<TimedCondition> {
+    pub fn known(self) -> Option<TimedCondition> {
         Some(self.latest()?.is)
     }
 
     /// Returns the warning that the subject is unstable, if that is its latest condition.
-    pub(crate) fn notice(self) -> Option<Announcement> {
+    pub fn notice(self) -> Option<Announcement> {
         self.latest().filter(|latest| latest.notice_at.is_some())
     }
 
-    pub(crate) fn latest(self) -> Option<Announcement> {
+    pub fn latest(self) -> Option<Announcement> {
         match self {
             Verdict::Hold { known, .. } => known,
             _ => self.announcement(),
         }
     }
 
-    pub(crate) fn hold(self) -> Option<Hold> {
+    pub fn hold(self) -> Option<Hold> {
         match self {
             Verdict::Hold { hold, .. } => Some(hold),
             Verdict::Tell(_) | Verdict::Close { .. } => None,
@@ -182,12 +182,12 @@ impl Verdict {
     }
 
     /// Returns whether the subject has a problem, which may be held or muted.
-    pub(crate) fn has_problem(self) -> bool {
+    pub fn has_problem(self) -> bool {
         self.known().is_some_and(|is| is.condition.urgency() > Urgency::Info)
             || self.hold().is_some_and(|hold| !hold.mutes())
     }
 
-    pub(crate) fn is_held_by(self, rule: Rule) -> bool {
+    pub fn is_held_by(self, rule: Rule) -> bool {
         self.hold().is_some_and(|hold| hold.rule() == rule)
     }
 }

@@ -8,7 +8,7 @@ use crate::manager::silences::Cause;
 use crate::model::Wall;
 
 words! {
-    pub(crate) enum Rule {
+    pub enum Rule {
         Silence = "silence",
         Maintenance = "maintenance",
         /// No current result shows the subject's state.
@@ -54,16 +54,16 @@ times!(Hold: until; rule, mutes);
 impl Hold {
     pub(super) const UNCONFIRMED: Hold = Hold { rule: Rule::Unconfirmed, until: None, mutes: true };
 
-    pub(crate) fn rule(self) -> Rule {
+    pub fn rule(self) -> Rule {
         self.rule
     }
 
-    pub(crate) fn until(self) -> Option<Wall> {
+    pub fn until(self) -> Option<Wall> {
         self.until
     }
 
     /// Returns whether it stops all messages about its subject, including reminders.
-    pub(crate) fn mutes(self) -> bool {
+    pub fn mutes(self) -> bool {
         self.mutes
     }
 }

@@ -9,7 +9,7 @@ use crate::model::Wall;
 use crate::model::alert::{Condition, TimedCondition};
 
 /// A site that has no contact, has lost its network, or has an agent in trouble.
-pub(crate) struct Problem {
+pub struct Problem {
     pub is: TimedCondition,
     /// If the problem may be part of the site's return from an outage, the end of the time for that.
     pub grace_end: Option<Wall>,
@@ -24,12 +24,12 @@ pub(crate) struct Problem {
 }
 
 /// Returns the rule under which the problem may have a cause elsewhere, if any.
-pub(crate) fn hold(site: &Problem, now: Wall) -> Option<Hold> {
+pub fn hold(site: &Problem, now: Wall) -> Option<Hold> {
     Holds::at(now).and(hold_for_manager(site, now)).until(Rule::Grace, site.grace_end).decisive
 }
 
 /// Returns the rule under which the problem may be the manager's own, if any.
-pub(crate) fn hold_for_manager(site: &Problem, now: Wall) -> Option<Hold> {
+pub fn hold_for_manager(site: &Problem, now: Wall) -> Option<Hold> {
     let TimedCondition { condition, since } = site.is;
     let resumed_at = Some(site.resumed_at).filter(|at| condition.is_site_outage() && since < *at);
     let mut holds = Holds::at(now).after(Rule::Reconnect, resumed_at, delays::RECONNECT);
@@ -44,7 +44,7 @@ pub(crate) fn hold_for_manager(site: &Problem, now: Wall) -> Option<Hold> {
 
 /// What is known about the symptoms of a line. Nothing is, while its site is out of contact.
 #[derive(Debug, Default)]
-pub(crate) struct Symptoms {
+pub struct Symptoms {
     pub is_any_present: bool,
     /// Whether a severe period has ended, but not yet its episode. This stands while the site is out of contact.
     pub may_relapse: bool,
@@ -56,7 +56,7 @@ pub(crate) struct Symptoms {
 
 /// Returns the hold on news about a line, whose alert about `mild` symptoms may be open. Its site last
 /// `recovered_at` that time.
-pub(crate) fn hold_line(
+pub fn hold_line(
     line: &Symptoms,
     mild: &Damper,
     recovered_at: Option<Wall>,
@@ -74,6 +74,6 @@ pub(crate) fn hold_line(
 
 /// Returns whether a site that stopped responding at `since` may only be waiting for dynamic DNS. Ask this
 /// only if it dials a name, and no other site can show whether that name still leads to the manager.
-pub(crate) fn may_await_dns(since: Wall, now: Wall) -> bool {
+pub fn may_await_dns(since: Wall, now: Wall) -> bool {
     now.since(since) < delays::NEW_ADDRESS
 }

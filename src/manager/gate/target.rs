@@ -10,7 +10,7 @@ use crate::model::maintenance::Span;
 
 /// What is known about a change of a target that has not been announced yet.
 #[derive(Default)]
-pub(crate) struct NewState {
+pub struct NewState {
     /// Whether a result that is about to arrive may undo it, such as an agent's first report.
     pub awaits_results: bool,
     /// When an outage was noticed, if a line may yet explain it.
@@ -23,14 +23,14 @@ pub(crate) struct NewState {
 
 /// A reason why an outage may not be the target's own, unless a probe fails after the time `until`.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Excuse {
+pub struct Excuse {
     pub rule: Rule,
     pub until: Wall,
     /// The dependency that it concerns. Otherwise the timeline or an outage of a site provides it.
     pub dependency: Option<TargetNo>,
 }
 
-pub(crate) fn hold_change(target: &NewState, now: Wall) -> Option<Hold> {
+pub fn hold_change(target: &NewState, now: Wall) -> Option<Hold> {
     let excused =
         target.excuse.and_then(|it| Holds::at(now).until(it.rule, Some(it.until)).decisive);
     Holds::at(now)
@@ -43,7 +43,7 @@ pub(crate) fn hold_change(target: &NewState, now: Wall) -> Option<Hold> {
 
 /// The latest results of the agents that see a problem.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct LatestResults {
+pub struct LatestResults {
     /// When the latest probe started that showed the problem.
     pub failed_at: Option<Wall>,
     /// When the latest probe started, whatever it showed.
@@ -73,12 +73,12 @@ impl LatestResults {
 }
 
 /// Returns the hold on a target's recovery, which has left a site behind `since` that time.
-pub(crate) fn hold_recovery(since: Option<Wall>, now: Wall) -> Option<Hold> {
+pub fn hold_recovery(since: Option<Wall>, now: Wall) -> Option<Hold> {
     Holds::at(now).after(Rule::Partial, since, delays::PARTIAL).decisive
 }
 
 /// A target that was announced as slow, and is fast again.
-pub(crate) struct FastAgain {
+pub struct FastAgain {
     pub since: Wall,
     pub interval: Duration,
     /// The end of the previous slow period and the start of the latest, if there were two.
@@ -97,7 +97,7 @@ impl FastAgain {
 }
 
 /// A site's failure to reach a target that is up overall, which has not been announced yet.
-pub(crate) struct NewLoss {
+pub struct NewLoss {
     /// When the failure began, without the time that has another cause. `None` while it has one.
     pub from: Option<Wall>,
     /// Whether the site has lost a dependency too, or resolves no name while this is a DNS check.
@@ -112,7 +112,7 @@ pub(crate) struct NewLoss {
 
 /// Agents notice at different times that a server has failed or returned. A site's failure is therefore
 /// its own only if it has lasted, and the target has answered somebody else in the meantime.
-pub(crate) fn hold_loss(loss: &NewLoss, steadiness: &Steadiness, now: Wall) -> Option<Hold> {
+pub fn hold_loss(loss: &NewLoss, steadiness: &Steadiness, now: Wall) -> Option<Hold> {
     let wait = loss.from.and_then(|from| steadiness.hold(Some(from), now));
     let is_proven = loss.from.zip(loss.connected_at).is_some_and(|(from, connected_at)| {
         let halfway = from.after(now.since(from).min(delays::LOST_TARGET) / 2);

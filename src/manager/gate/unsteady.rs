@@ -31,7 +31,7 @@ const COUNTED_MAX: usize = 8;
 const RECENT_MAX: usize = 256;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub enum Kind {
     Site,
     #[default]
     Target,
@@ -40,7 +40,7 @@ pub(crate) enum Kind {
 
 /// What the rule remembers of one subject's outages.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Steadiness {
+pub struct Steadiness {
     /// These two aren't saved, because they follow from the fleet.
     pub kind: Kind,
     pub outage_after: Option<Duration>,

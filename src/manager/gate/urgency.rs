@@ -8,7 +8,7 @@ use crate::model::alert::{Condition, Subject, Urgency};
 
 /// What a problem's urgency depends on, besides its condition.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Stakes {
+pub struct Stakes {
     /// Whether it does as much damage as an outage: a site has lost a target that it needs or resolves
     /// no name at all, or a trusted certificate has expired while it was watched.
     pub is_like_outage: bool,
@@ -16,7 +16,7 @@ pub(crate) struct Stakes {
     pub is_minor: bool,
 }
 
-pub(crate) fn of(condition: Condition, stakes: Stakes) -> Urgency {
+pub fn of(condition: Condition, stakes: Stakes) -> Urgency {
     match condition.urgency() {
         Urgency::Info => Urgency::Info,
         _ if stakes.is_minor => Urgency::Warning,
@@ -29,7 +29,7 @@ pub(crate) fn of(condition: Condition, stakes: Stakes) -> Urgency {
 ///
 /// A failure that hides an urgent target is urgent too: that of its dependency, of the only
 /// site that probes it, or of the manager's site, unless that site's agent has `urgent=false` itself.
-pub(crate) fn minor_subjects(fleet: &Fleet) -> HashSet<Subject> {
+pub fn minor_subjects(fleet: &Fleet) -> HashSet<Subject> {
     let default = fleet.is_urgent_by_default();
     let (mut urgent, others): (Vec<&FleetTarget>, Vec<&FleetTarget>) =
         fleet.targets.iter().partition(|target| target.urgent.unwrap_or(default));

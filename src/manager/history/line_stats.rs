@@ -19,7 +19,7 @@ const QUARTER_HOUR_MS: u64 = 900_000;
 
 /// The measurements of one line, oldest first, each with the period that it covers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct LineSamples(Vec<(Span, QualitySummary)>);
+pub struct LineSamples(Vec<(Span, QualitySummary)>);
 
 impl LineSamples {
     pub fn join(parts: impl Iterator<Item = LineSamples>) -> LineSamples {
@@ -113,7 +113,7 @@ impl LineSamples {
 }
 
 /// The time that one bar of a chart covers, in milliseconds, and the number of bars.
-pub(crate) type ChartSize = (u64, usize);
+pub type ChartSize = (u64, usize);
 
 /// The quality of one agent's line over time.
 #[derive(Debug, Default)]

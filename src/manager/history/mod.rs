@@ -8,19 +8,19 @@
 //! module knows which of the stored forms answers.
 
 mod archive;
-pub(crate) mod archiver;
+pub mod archiver;
 mod line_stats;
 mod lost_targets;
-pub(crate) mod past_outages;
-pub(crate) mod pruning;
+pub mod past_outages;
+pub mod pruning;
 pub mod report;
-pub(crate) mod runs;
+pub mod runs;
 pub mod scope;
-pub(crate) mod site_incidents;
-pub(crate) mod site_totals;
-pub(crate) mod sites;
+pub mod site_incidents;
+pub mod site_totals;
+pub mod sites;
 mod statistics;
 pub mod trends;
 pub mod uptime;
 pub mod window;
-pub(crate) mod year;
+pub mod year;

@@ -14,7 +14,7 @@ use crate::model::{Failure, Name, Wall};
 
 /// Reads the timelines of `selection` within `window`. Returns `None` if nothing in that window is older
 /// than `known_from`.
-pub(crate) fn timelines(
+pub fn timelines(
     core: &Core,
     window: Span,
     selection: &Selection,
@@ -36,7 +36,7 @@ pub(crate) fn timelines(
 /// gone or not yet written. The outages must be sorted.
 ///
 /// Only the records around the start of an outage are read, and only once if outages share them.
-pub(crate) fn causes(
+pub fn causes(
     data: &Path,
     fleet: &Arc<Fleet>,
     target: &Name,

@@ -12,7 +12,7 @@ const KEPT_FOR: Duration = Duration::from_secs(400 * 86_400);
 
 /// Drops unused entries from the catalogue of past fleet configurations. On failure, logs the error
 /// and keeps all entries.
-pub(crate) fn prune_catalogue(core: &Arc<Core>) {
+pub fn prune_catalogue(core: &Arc<Core>) {
     let horizon = core.now().before(KEPT_FOR);
     if core.fleet().catalogue.pruned(horizon, core.now()).is_none() {
         return;

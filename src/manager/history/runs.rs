@@ -9,17 +9,13 @@ use crate::model::heartbeat::{JobRun, Timing};
 use crate::model::wording::RunResult;
 
 /// Maximum number of runs that are kept and shown per heartbeat.
-pub(crate) const RUNS_MAX: usize = 20;
+pub const RUNS_MAX: usize = 20;
 /// How far apart the recorded times of a check-in and of the state change that it causes may be.
-pub(crate) const TOLERANCE: Duration = Duration::from_secs(1);
+pub const TOLERANCE: Duration = Duration::from_secs(1);
 
 /// Returns the results of the latest runs, oldest first. Both `check_ins` and `outages` are in
 /// order of time.
-pub(crate) fn latest_runs(
-    check_ins: &[JobRun],
-    outages: &[DownSpan],
-    timing: &Timing,
-) -> Vec<RunResult> {
+pub fn latest_runs(check_ins: &[JobRun], outages: &[DownSpan], timing: &Timing) -> Vec<RunResult> {
     let mut runs: Vec<_> = check_ins.iter().map(|run| (run.at, RunResult::of(*run))).collect();
     let grace = timing.effective_grace();
     let first_known = check_ins.first().map(|run| run.at.before(TOLERANCE));

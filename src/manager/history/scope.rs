@@ -37,11 +37,11 @@ pub struct Scope {
     /// The targets, keyed by a name that is unique among current and former targets. Targets that
     /// were removed before the `read` period began are omitted.
     pub targets: ByName<ScopeTarget>,
-    pub(crate) catalogue: Arc<Catalogue>,
+    pub catalogue: Arc<Catalogue>,
     /// The only agents whose records are read, or `None` for all of them.
-    pub(crate) agents: Option<BTreeSet<Name>>,
+    pub agents: Option<BTreeSet<Name>>,
     /// The agent whose line's measurements are kept one by one.
-    pub(crate) detailed_site: Option<Name>,
+    pub detailed_site: Option<Name>,
     /// The charts of each line's quality that are wanted.
     pub(super) line_charts: Vec<ChartSize>,
     /// The period whose statistics must be finer than the archive's, as long as it has records.
@@ -56,7 +56,7 @@ pub struct ScopeTarget {
     /// A number that identifies the target's host, from [`host_id`].
     pub host: u64,
     /// The maintenance periods within the window, in the order in which they were added.
-    pub(crate) maintenance: Vec<MaintenancePeriod>,
+    pub maintenance: Vec<MaintenancePeriod>,
     /// The maintenance periods that are excluded from the uptime calculation.
     pub excluded: Spans,
 }

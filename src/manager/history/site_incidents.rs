@@ -27,7 +27,7 @@ const SECOND_STEP_WITHIN: Duration = Duration::from_secs(30);
 const NAMED_MAX: usize = 5;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum IncidentKind {
+pub enum IncidentKind {
     Outage(SiteOutage),
     Degraded(LineCondition, Extent),
     Backup,
@@ -59,7 +59,7 @@ impl IncidentKind {
 
 /// A period in which something was wrong at a site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct SiteIncident<'s> {
+pub struct SiteIncident<'s> {
     pub kind: IncidentKind,
     pub(super) site: &'s SiteReport,
     pub from: Wall,
@@ -70,7 +70,7 @@ pub(crate) struct SiteIncident<'s> {
     pub trace: &'s [Hop],
     lost: Option<&'s LostTargets>,
     /// The last sign of the incident, if it is mild loss.
-    pub(crate) mild_loss_seen_at: Option<Wall>,
+    pub mild_loss_seen_at: Option<Wall>,
 }
 
 impl SiteIncident<'_> {
@@ -178,7 +178,7 @@ impl SiteIncident<'_> {
 
 /// The addresses that a site had from some time on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct AddressChange {
+pub struct AddressChange {
     pub at: Wall,
     pub public: Option<IpAddr>,
     pub provider: Option<IpAddr>,
@@ -275,7 +275,7 @@ fn agrees(earlier: Option<IpAddr>, later: Option<IpAddr>) -> bool {
 
 /// Formats a plain-text table of `incidents`, or nothing if there are none. `no_end` stands for the
 /// end of an incident that outlasted the period.
-pub(crate) fn incident_table(
+pub fn incident_table(
     incidents: &[SiteIncident<'_>],
     zone: &Zone,
     no_end: &str,
@@ -294,12 +294,7 @@ pub(crate) fn incident_table(
 
 /// Formats a plain-text table of a site's latest `count_max` addresses, newest first, or nothing if
 /// they never changed.
-pub(crate) fn address_table(
-    site: &SiteReport,
-    count_max: usize,
-    zone: &Zone,
-    width: usize,
-) -> String {
+pub fn address_table(site: &SiteReport, count_max: usize, zone: &Zone, width: usize) -> String {
     let changes = site.address_changes();
     if changes.len() < 2 {
         return String::new();
@@ -313,7 +308,7 @@ pub(crate) fn address_table(
 }
 
 /// Returns the address, or a dash if it is unknown.
-pub(crate) fn address_text(address: Option<IpAddr>) -> String {
+pub fn address_text(address: Option<IpAddr>) -> String {
     address.map_or("-".to_string(), |address| address.to_string())
 }
 

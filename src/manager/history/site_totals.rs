@@ -13,7 +13,7 @@ use crate::model::symptom::Symptom;
 type LabelOf<'f> = &'f dyn Fn(IncidentKind) -> &'static str;
 
 /// Sums up `incidents` of one site.
-pub(crate) fn total_of(incidents: &[SiteIncident<'_>]) -> Total {
+pub fn total_of(incidents: &[SiteIncident<'_>]) -> Total {
     let Some(first) = incidents.first() else { return Total::default() };
     let symptoms = Vec::from_iter(incidents.iter().filter_map(|incident| match incident.kind {
         IncidentKind::Degraded(condition, _) => Some((condition.place, incident.span())),
@@ -45,7 +45,7 @@ fn group_by_label<'s>(
 
 /// Gives the number and total length of each kind of incident, the most frequent first, as in
 /// `internet down 3 times (4m10s)`. The `incidents` must be grouped by site.
-pub(crate) fn describe_totals(
+pub fn describe_totals(
     incidents: &[SiteIncident<'_>],
     label_of: LabelOf<'_>,
     format_length: fn(u64) -> String,
@@ -70,7 +70,7 @@ pub(crate) fn describe_totals(
 }
 
 /// Joins the result of [`describe_totals`], as in `internet down 3 times (4m10s); host off once (2m)`.
-pub(crate) fn summarise(
+pub fn summarise(
     incidents: &[SiteIncident<'_>],
     label_of: LabelOf<'_>,
     format_length: fn(u64) -> String,
@@ -79,6 +79,6 @@ pub(crate) fn summarise(
 }
 
 /// Formats a count as `once` or `3 times`.
-pub(crate) fn format_times(count: u64) -> String {
+pub fn format_times(count: u64) -> String {
     if count == 1 { "once".to_string() } else { format!("{} times", format_count(count)) }
 }

@@ -42,7 +42,7 @@ impl Bands {
 
 /// The availability of one site (an agent's location) within a period.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct SiteReport {
+pub struct SiteReport {
     /// The name of the agent at this location.
     pub name: Name,
     /// What people call the site. It must be escaped for display.
@@ -82,7 +82,7 @@ pub(crate) struct SiteReport {
 
 /// A period in which a site had lost one or more targets.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct LostTargets {
+pub struct LostTargets {
     pub span: Span,
     /// The targets that the reader may know of, which may be none.
     pub names: Vec<Name>,
@@ -286,7 +286,7 @@ pub(super) fn write_trace(o: &mut Object<'_>, hops: &[Hop]) {
 }
 
 /// Returns the outages of all `sites`, newest first.
-pub(crate) fn newest_outages(sites: &[SiteReport]) -> Vec<(&SiteReport, &SiteOutage)> {
+pub fn newest_outages(sites: &[SiteReport]) -> Vec<(&SiteReport, &SiteOutage)> {
     let outages = sites.iter().flat_map(|site| site.outages.iter().map(move |it| (site, it)));
     let mut all: Vec<_> = outages.collect();
     all.compact_sort_by_key(|(_, outage)| Reverse(outage.from));

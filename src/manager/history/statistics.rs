@@ -51,7 +51,7 @@ pub struct ProbeCounts {
     /// The latencies of successful probes.
     pub latencies: Histogram,
     /// The number of successful results that have no latency, such as heartbeat check-ins.
-    pub(crate) untimed: u64,
+    pub untimed: u64,
     /// The packet loss: the fraction of connections or requests that lost a packet.
     pub loss: Ratio,
 }
@@ -81,7 +81,7 @@ impl ProbeCounts {
         self.loss = [self.loss, other.loss].into_iter().sum();
     }
 
-    pub(crate) fn succeeded(&self) -> u64 {
+    pub fn succeeded(&self) -> u64 {
         self.latencies.count() + self.untimed
     }
 
@@ -90,7 +90,7 @@ impl ProbeCounts {
     }
 
     /// Returns the 50th, 95th and 99th percentiles and the maximum latency, in microseconds.
-    pub(crate) fn quantiles(&self) -> [Option<u64>; 4] {
+    pub fn quantiles(&self) -> [Option<u64>; 4] {
         [0.50, 0.95, 0.99, 1.0].map(|quantile| self.latencies.quantile(quantile))
     }
 }

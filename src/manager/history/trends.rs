@@ -53,7 +53,7 @@ const DAY: Duration = Duration::from_secs(86_400);
 pub const WINDOWS: [(&str, u32); 3] = [("24h", 1), ("7d", 7), ("30d", 30)];
 
 /// Returns the period of `days` days that ends at `now`.
-pub(crate) fn last_days(days: u32, now: Wall) -> Span {
+pub fn last_days(days: u32, now: Wall) -> Span {
     Span { from: now.before(DAY * days), until: now }
 }
 
@@ -118,7 +118,7 @@ impl<T> Cached<T> {
 pub struct Trends {
     sums: Mutex<TrendData>,
     reader: Mutex<HistoryReader>,
-    pub(crate) year: YearCache,
+    pub year: YearCache,
 }
 
 impl Trends {
@@ -428,7 +428,8 @@ mod tests {
             let mut past: HistoryWindow<Charts> = past.unwrap();
             past.update_timelines(NOW);
             past.older_files(NOW, &HistoryWindow::saved_days).save(data).unwrap();
-            past.outages(window, &Selection::default(), |_| true).len()
+            past.newest_outages(usize::MAX, window, &Selection::default(), &|_| true, &|_, _| true)
+                .len()
         };
         assert_eq!([0, 8, 0, 4, 0].map(&mut read), [6; 5]);
     }

@@ -20,11 +20,11 @@ use crate::sys::threads::lock;
 /// How long the year is reused. Pages take its last month's outages from [memory](super::trends).
 const KEPT_FOR: Duration = Duration::from_secs(3600);
 
-pub(crate) type Year = HistoryWindow<DailyMedians>;
+pub type Year = HistoryWindow<DailyMedians>;
 
 /// The year, with the number of changes to the stored past that it reflects.
 #[derive(Default)]
-pub(crate) struct YearCache(Mutex<Option<(usize, Year)>>);
+pub struct YearCache(Mutex<Option<(usize, Year)>>);
 
 impl YearCache {
     /// Passes a year that includes `target` to `query`. It may have ended up to [`KEPT_FOR`] ago.

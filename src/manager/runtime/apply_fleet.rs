@@ -85,7 +85,7 @@ impl Core {
     }
 
     /// Applies a change of the silences at once, instead of in the next round.
-    pub(crate) fn apply_silences(&self) {
+    pub fn apply_silences(&self) {
         self.evaluate_now(&lock(&self.evaluation));
     }
 
@@ -187,7 +187,7 @@ impl Core {
     }
 
     /// Drops the recorded fleet changes that only affect times before `horizon`.
-    pub(crate) fn prune_catalogue(self: &Arc<Core>, horizon: Wall) -> Result<()> {
+    pub fn prune_catalogue(self: &Arc<Core>, horizon: Wall) -> Result<()> {
         let _file = lock(&self.file);
         let fleet = self.fleet();
         let Some(pruned) = fleet.catalogue.pruned(horizon, self.now()) else { return Ok(()) };
@@ -252,7 +252,7 @@ impl Core {
     /// # Errors
     ///
     /// Fails like [`Core::load`], and records that the file is rejected.
-    pub(crate) fn reload(self: &Arc<Core>) -> Result<()> {
+    pub fn reload(self: &Arc<Core>) -> Result<()> {
         let _loading = lock(&self.loading);
         let Some(path) = self.fleet_path() else { return Ok(()) };
         let was_pending = self.is_file_pending();
@@ -279,7 +279,7 @@ impl Core {
     }
 
     /// Logs each line of `error` as a notice.
-    pub(crate) fn notice_lines(&self, error: &Error) {
+    pub fn notice_lines(&self, error: &Error) {
         error.to_string().lines().for_each(|line| self.notice(line.to_string()));
     }
 }

@@ -19,7 +19,7 @@ use crate::sys::files;
 impl Core {
     /// Returns whether `pattern` selects any history that `remove --with-data` could hide. This is
     /// the case if it matches a removed target, or a group that has ever contained a target.
-    pub(crate) fn has_data_for(&self, pattern: &Pattern) -> bool {
+    pub fn has_data_for(&self, pattern: &Pattern) -> bool {
         let catalogue = &self.fleet().catalogue;
         let mut removed = catalogue.targets().filter(|target| !target.is_listed());
         removed.any(|target| pattern.matches(target.label.as_str()))

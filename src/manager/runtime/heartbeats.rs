@@ -74,7 +74,7 @@ impl Core {
     }
 
     /// Handles a job's check-in, which is an HTTP request to the URL of a heartbeat check.
-    pub(crate) fn answer_heartbeat(&self, request: &Request) -> Reply {
+    pub fn answer_heartbeat(&self, request: &Request) -> Reply {
         if self.is_for_paused_heartbeat(request) {
             // An error would make the job fail, if it ends with its check-in.
             return Reply::text(200, "ignored: this heartbeat is paused");
@@ -98,13 +98,13 @@ impl Core {
     }
 
     #[cfg(test)]
-    pub(crate) fn heartbeat_secret(&self, name: &Name) -> Option<String> {
+    pub fn heartbeat_secret(&self, name: &Name) -> Option<String> {
         lock(&self.heartbeat_secrets).secrets.get(name).map(str::to_string)
     }
 
     /// Returns a message that gives a heartbeat check's URL, or explains why it has none. Returns
     /// `None` if the fleet has no such check.
-    pub(crate) fn describe_heartbeat_url(&self, name: &Name) -> Option<String> {
+    pub fn describe_heartbeat_url(&self, name: &Name) -> Option<String> {
         let secret = lock(&self.heartbeat_secrets).secrets.get(name)?.to_string();
         let fleet = self.fleet();
         let target = fleet.target(name)?;

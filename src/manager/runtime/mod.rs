@@ -160,14 +160,14 @@ impl Core {
     }
 
     /// Returns the fleet, unless none is loaded or its catalogue has yet to be saved.
-    pub(crate) fn fleet_with_saved_catalogue(&self) -> Option<Arc<Fleet>> {
+    pub fn fleet_with_saved_catalogue(&self) -> Option<Arc<Fleet>> {
         let file = lock(&self.file);
         let fleet = self.fleet();
         Arc::ptr_eq(file.saved_catalogue.as_ref()?, &fleet.catalogue).then_some(fleet)
     }
 
     /// See [`fleet_file::save_superseded`].
-    pub(crate) fn save_superseded(&self) -> Result<()> {
+    pub fn save_superseded(&self) -> Result<()> {
         match &lock(&self.file).saved_catalogue {
             Some(catalogue) => fleet_file::save_superseded(self.data(), catalogue),
             None => Ok(()),
@@ -326,12 +326,12 @@ impl Core {
     }
 
     /// Returns what the manager has observed of each agent's connection up to `now`.
-    pub(crate) fn site_contexts(&self, now: Wall) -> Vec<(Name, SiteContext)> {
+    pub fn site_contexts(&self, now: Wall) -> Vec<(Name, SiteContext)> {
         self.all_links().iter().map(|link| (link.name.clone(), link.site_context(now))).collect()
     }
 
     /// Returns the quality of each connected agent's line since its last record.
-    pub(crate) fn unfinished_minutes(&self) -> Vec<(Name, LineQuality)> {
+    pub fn unfinished_minutes(&self) -> Vec<(Name, LineQuality)> {
         let (agents, _) = self.board().agents_and_events(self.now());
         let connected = agents.into_iter().filter(|agent| agent.is_connected());
         let minutes = connected.filter_map(|agent| Some((agent.name, agent.link?.line?.quality?)));
@@ -358,7 +358,7 @@ impl Core {
     }
 
     /// If the fleet file is rejected, returns since when, and its problems, one per line.
-    pub(crate) fn rejection(&self) -> Option<(Wall, String)> {
+    pub fn rejection(&self) -> Option<(Wall, String)> {
         let status = lock(&self.load_status);
         status.error.as_ref().map(|error| (status.since, error.to_string()))
     }
@@ -369,7 +369,7 @@ impl Core {
         self.snapshot_for(Perspective::Measured, now)
     }
 
-    pub(crate) fn snapshot_for(&self, perspective: Perspective, now: Wall) -> Snapshot {
+    pub fn snapshot_for(&self, perspective: Perspective, now: Wall) -> Snapshot {
         let mut snapshot = self.board().snapshot_for(perspective, now);
         let can_join = |name| invitations::is_valid(self.data(), name, now);
         let fleet = self.fleet();

@@ -206,12 +206,12 @@ impl Core {
     }
 
     /// Returns who probes `target` and why, as a phrase that completes "probed by".
-    pub(crate) fn describe_probers(&self, target: &FleetTarget) -> String {
+    pub fn describe_probers(&self, target: &FleetTarget) -> String {
         self.fleet().describe_probers(target, &lock(&self.places).placements)
     }
 
     /// Returns warnings about those `targets` for which the user should choose the agents.
-    pub(crate) fn placement_warnings(&self, targets: &[FleetTarget]) -> Vec<String> {
+    pub fn placement_warnings(&self, targets: &[FleetTarget]) -> Vec<String> {
         let fleet = self.fleet();
         let places = lock(&self.places);
         let board = self.board();

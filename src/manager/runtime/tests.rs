@@ -4,6 +4,7 @@
 use super::*;
 use crate::agent::simulated::sample;
 use crate::manager::board::LinkState;
+use crate::manager::evaluate::clock_step::{ClockAge, ClockStep};
 use crate::manager::silences::SilenceRequest;
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::replay::tests::made;
@@ -11,8 +12,7 @@ use crate::model::alert::AlertEvent;
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, FailureKind, Mono};
 use crate::sys::clock::simulated as time;
-use crate::sys::files::StateFile;
-use crate::sys::files::simulated as disk;
+use crate::sys::files::{StateFile, simulated as disk};
 
 /// In milliseconds: the right time when a test begins, and an hour.
 const T0: i64 = 1_800_000_000_000;
@@ -510,7 +510,7 @@ fn a_restart_during_a_backlog_loses_none_of_its_outages() {
         };
         let save_connected = |since: Wall, backlog_end: u64| {
             let (link, now) = (core.link_named(&agent).unwrap(), core.now());
-            link.move_times(0);
+            link.follow_clock_step(ClockStep { since: Wall(0), by_ms: 0 }, ClockAge::Unset);
             let backlog_end = Some((epoch, backlog_end));
             let last_seen = Some(now);
             let state = LinkState {

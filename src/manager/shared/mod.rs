@@ -58,9 +58,9 @@ const SYNCS_MAX: usize = 1000;
 /// The descriptors for an agent's link and history, or for a delivery to a receiver.
 const DESCRIPTORS_PER_PEER: usize = 4;
 /// The default of [`ManagerOptions::flush`].
-pub(crate) const FLUSH_DEFAULT: Duration = Duration::from_secs(15);
+pub const FLUSH_DEFAULT: Duration = Duration::from_secs(15);
 /// The same for remote agents, whose own copies don't share a power cut with the manager's.
-pub(crate) const REMOTE_FLUSH_DEFAULT: Duration = Duration::from_secs(60);
+pub const REMOTE_FLUSH_DEFAULT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone)]
 pub struct ManagerOptions {
@@ -87,7 +87,7 @@ type PageServer = dyn Fn(Arc<Access>) -> Result<SocketAddr> + Send + Sync;
 pub struct Shared {
     pub options: ManagerOptions,
     /// Replaces [`ManagerOptions::flush`] for remote agents. It is set unless `--flush` was given.
-    pub(crate) remote_flush: OnceLock<Duration>,
+    pub remote_flush: OnceLock<Duration>,
     pub identity: Identity,
     /// A random value that identifies this process.
     instance: Id,
@@ -112,7 +112,7 @@ pub struct Shared {
     muting: Mutex<()>,
     /// All histories, including those of agents that left the fleet.
     pub histories: Mutex<HashMap<Id, HistorySlot>>,
-    pub(crate) archive: ArchiveStore,
+    pub archive: ArchiveStore,
     pub syncers: Arc<Pool>,
     /// Ensures that only one thread at a time deletes records from the histories.
     pub retaining: Mutex<()>,
@@ -123,9 +123,9 @@ pub struct Shared {
     /// listener is bound.
     pub listens_on: OnceLock<SocketAddr>,
     /// The value of `--http-token-file`.
-    pub(crate) token_file: OnceLock<PathBuf>,
+    pub token_file: OnceLock<PathBuf>,
     /// Serves the page on a further address. It is set once the first listener is bound.
-    pub(crate) serve_page: OnceLock<Box<PageServer>>,
+    pub serve_page: OnceLock<Box<PageServer>>,
     /// The address of the HTTP listener. This is initially the value of `--http`, and is replaced
     /// by the actual address once the listener is bound.
     http_address: Mutex<Option<SocketAddr>>,
@@ -190,7 +190,7 @@ impl Shared {
 
     /// Notifies the embedded agent, if it is running, that a remote agent at `ip` has delivered
     /// records.
-    pub(crate) fn record_delivery(&self, ip: IpAddr) {
+    pub fn record_delivery(&self, ip: IpAddr) {
         if let Some(agent) = &*self.built_in.lock().expect("the built-in agent") {
             agent.record_delivery(ip);
         }
@@ -217,17 +217,17 @@ impl Shared {
 
     /// Returns the embedded agent's HTTP handler for heartbeat check-ins, or `None` if that agent
     /// is not running.
-    pub(crate) fn heartbeat_route(&self) -> Option<HeartbeatRoute> {
+    pub fn heartbeat_route(&self) -> Option<HeartbeatRoute> {
         lock(&self.built_in).as_ref().map(EmbeddedAgent::heartbeat_route)
     }
 
-    pub(crate) fn http_address(&self) -> Option<SocketAddr> {
+    pub fn http_address(&self) -> Option<SocketAddr> {
         *self.http_address.lock().expect("the HTTP address")
     }
 
     /// Stores the listen address given with `--http`. Call this before loading a fleet, because the
     /// embedded agent needs to know whether it can receive heartbeat check-ins.
-    pub(crate) fn set_http_address(&self, address: Option<SocketAddr>) {
+    pub fn set_http_address(&self, address: Option<SocketAddr>) {
         *self.http_address.lock().expect("the HTTP address") = address;
     }
 
@@ -235,7 +235,8 @@ impl Shared {
     /// command that adds it. Returns `None` if no agent is listening there, or if another manager
     /// has assigned targets to it.
     pub fn free_agent(&self, address: HostPort) -> Option<String> {
-        let dialled = channel::dial(&self.resolver, &address, None, &mut 0, &self.me());
+        let dialled =
+            channel::dial(&self.resolver, &address, None, &mut 0, &self.me(), &mut |_| {});
         let mut channel = dialled.ok()?;
         let _ = channel.reader.wait(clock::mono().after(FIRST_KEEPALIVE_TIMEOUT), "agent");
         // Give no reason, so that the agent has nothing to log.
@@ -284,7 +285,7 @@ impl Shared {
 
     /// Like [`Self::mute`], but the times in the confirmation are in `zone`, if one is given, and
     /// the silences of the patterns in `whole_sites` cover all devices of their sites.
-    pub(crate) fn mute_with(
+    pub fn mute_with(
         &self,
         request: &SilenceRequest,
         log_suffix: &str,
@@ -397,7 +398,7 @@ impl Shared {
     }
 
     /// Passes the error of `outcome`, if any, to [`Shared::report_failure`].
-    pub(crate) fn report_if_failed(&self, outcome: Result<()>) {
+    pub fn report_if_failed(&self, outcome: Result<()>) {
         if let Err(error) = outcome {
             self.report_failure(error.to_string());
         }
@@ -464,7 +465,7 @@ impl Shared {
     }
 
     /// Returns the sequence number of the last finished outage that is on disk.
-    pub(crate) fn last_saved_outage(&self) -> u64 {
+    pub fn last_saved_outage(&self) -> u64 {
         let (_, outage) = *self.events_saved.lock().expect("saving events");
         outage
     }

@@ -14,7 +14,7 @@ const LISTED_MAX: usize = 100;
 
 /// Where a target without a group is, which decides whether it is a device of a site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Whereabouts<'a> {
+pub enum Whereabouts<'a> {
     /// The target has no group, and is in the LAN of this agent.
     InLanOf(&'a Name),
     Elsewhere,
@@ -23,14 +23,14 @@ pub(crate) enum Whereabouts<'a> {
 }
 
 /// Returns the pattern that stands for the whole site of `agent`: its own group, if it has one.
-pub(crate) fn site_pattern(fleet: &Fleet, agent: &Name) -> Pattern {
+pub fn site_pattern(fleet: &Fleet, agent: &Name) -> Pattern {
     fleet.own_group(agent).map_or_else(|| Pattern::of_site(agent.as_str()), Pattern::of_group)
 }
 
 impl Silences {
     /// Lets the `count` newest silences reach into the LANs of the sites that they stand for. Those
     /// are the patterns in `whole_sites`, and the groups that do nothing but name a site.
-    pub(crate) fn extend_to_lans(&mut self, count: usize, whole_sites: &[Pattern], fleet: &Fleet) {
+    pub fn extend_to_lans(&mut self, count: usize, whole_sites: &[Pattern], fleet: &Fleet) {
         for silence in self.silences.iter_mut().rev().take(count) {
             let is_whole_site = whole_sites.contains(&silence.targets[0]);
             silence.has_agents_lan = is_whole_site && silence.targets[0].site().is_some();
@@ -47,12 +47,12 @@ impl Silences {
     }
 
     /// Returns whether a current or future silence reaches into a LAN.
-    pub(crate) fn reaches_lan(&self, now: Wall) -> bool {
+    pub fn reaches_lan(&self, now: Wall) -> bool {
         self.silences.iter().any(|silence| silence.reaches_lan(now))
     }
 
     /// Brings the lists of targets up to date. A target stays listed while its whereabouts are unknown.
-    pub(crate) fn update_lans<'a>(
+    pub fn update_lans<'a>(
         &mut self,
         fleet: &Fleet,
         now: Wall,
@@ -76,7 +76,7 @@ impl Silences {
     }
 
     /// Returns a line that lists what the `count` newest silences cover in LANs, if anything.
-    pub(crate) fn describe_lans(&self, count: usize) -> Option<String> {
+    pub fn describe_lans(&self, count: usize) -> Option<String> {
         let newest = self.silences.iter().rev().take(count);
         let names = Vec::from_iter(newest.flat_map(Silence::covered_in_lan).map(Pattern::as_str));
         (!names.is_empty())

@@ -9,7 +9,7 @@
 //! that were failing when it began, each until it recovers.
 
 mod lan;
-pub(crate) mod titles;
+pub mod titles;
 
 use std::ops::Deref;
 use std::path::Path;
@@ -32,13 +32,13 @@ use crate::model::stats::Spans;
 use crate::model::{Name, TargetAddress, Wall};
 use crate::sys::files::StateFile;
 
-pub(crate) use lan::{Whereabouts, site_pattern};
+pub use lan::{Whereabouts, site_pattern};
 
 /// The maximum number of stored silences. At the limit, the oldest expired one is deleted.
 pub const SILENCES_MAX: usize = 1_000;
 /// The maximum number of maintenance periods per target that can be excluded from uptime, enough
 /// for 25 years of daily maintenance.
-pub(crate) const EXCLUDED_MAX: usize = 10_000;
+pub const EXCLUDED_MAX: usize = 10_000;
 /// The shortest allowed silence.
 const DURATION_MIN: Duration = Duration::from_secs(1);
 /// The longest allowed silence.
@@ -113,7 +113,7 @@ pub struct Muted<'a> {
     /// The silences and maintenance windows that are active at `now`.
     pub active: Vec<(Cause, &'a [Pattern])>,
     /// The agents whose sites are silenced by name, or as members, at `now`.
-    pub(crate) sites: Vec<Pattern>,
+    pub sites: Vec<Pattern>,
     /// The silences and the fleet, which are needed to determine what is muted at times other than
     /// `now`. If this is `None`, `active` is assumed to apply at all times.
     others: Option<(&'a Silences, &'a Fleet)>,
@@ -141,12 +141,12 @@ impl Muted<'_> {
     }
 
     /// Returns the maintenance periods within `window` that are excluded from the target's uptime.
-    pub(crate) fn excluded(&self, target: TargetAndGroup<'_>, window: Span) -> Vec<Span> {
+    pub fn excluded(&self, target: TargetAndGroup<'_>, window: Span) -> Vec<Span> {
         self.maintenance(target, window, |maintenance| maintenance.exclude)
     }
 
     /// Returns the target's maintenance periods within `window`, and its silences with a fixed end.
-    pub(crate) fn planned_work(&self, target: TargetAndGroup<'_>, window: Span) -> Spans {
+    pub fn planned_work(&self, target: TargetAndGroup<'_>, window: Span) -> Spans {
         let mut spans = self.maintenance(target, window, |_| true);
         for silence in self.others.iter().flat_map(|(silences, _)| &silences.silences) {
             let is_covered =
@@ -180,7 +180,7 @@ impl Muted<'_> {
     }
 
     /// Returns why the site of `agent`, which is in `groups`, is currently muted.
-    pub(crate) fn cause_of_site(&self, agent: &Name, groups: &[Name]) -> Option<Cause> {
+    pub fn cause_of_site(&self, agent: &Name, groups: &[Name]) -> Option<Cause> {
         let is_member = any_matches(&self.sites, (agent, None));
         let of_group = groups.iter().find_map(|group| self.cause_of_group(group));
         of_group.or(is_member.then_some(Cause::Silence))
@@ -245,7 +245,7 @@ impl Silences {
     }
 
     /// Reads the silences without changing anything. An unusable file is logged and ignored.
-    pub(crate) fn read(data: &Path) -> Silences {
+    pub fn read(data: &Path) -> Silences {
         SavedSilences::into_silences(file(data).read_or_default())
     }
 
@@ -415,7 +415,7 @@ impl Silences {
     }
 
     /// Returns whether an `--until-up` silence is active.
-    pub(crate) fn awaits_recovery(&self, now: Wall) -> bool {
+    pub fn awaits_recovery(&self, now: Wall) -> bool {
         self.silences.iter().any(|silence| silence.until_up.is_some() && silence.is_active(now))
     }
 
@@ -423,7 +423,7 @@ impl Silences {
     /// Returns a line for each silence that has changed and still has members.
     ///
     /// `is_failing` returns `None` for a target that has neither failed nor recovered.
-    pub(crate) fn update_members(
+    pub fn update_members(
         &mut self,
         fleet: &Fleet,
         now: Wall,
@@ -471,7 +471,7 @@ impl Silences {
 
     /// Ends the active `--until-up` silence for `pattern`, and returns a confirmation message.
     /// Silences that have not started yet are kept.
-    pub(crate) fn lift_until_up(&mut self, pattern: &Pattern, now: Wall) -> String {
+    pub fn lift_until_up(&mut self, pattern: &Pattern, now: Wall) -> String {
         for silence in &mut self.silences {
             let is_until_up = silence.until_up == Some(true);
             if is_until_up && silence.is_active(now) && silence.targets[0] == *pattern {
@@ -619,7 +619,7 @@ pub fn parse_duration(text: &str) -> std::result::Result<Duration, String> {
 }
 
 /// Checks the note of a silence, which must be one short line.
-pub(crate) fn parse_note(text: &str) -> Result<String, String> {
+pub fn parse_note(text: &str) -> Result<String, String> {
     if text.len() > NOTE_LEN_MAX || text.contains(char::is_control) {
         return Err(format!("expected a line of at most {NOTE_LEN_MAX} bytes"));
     }
@@ -657,7 +657,7 @@ pub fn resolve_patterns(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>>
 }
 
 /// Like [`resolve_patterns`], for a silence, which can also be of one agent: `agent:NAME`.
-pub(crate) fn resolve_silenced(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>> {
+pub fn resolve_silenced(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>> {
     let mut patterns = Vec::new();
     for text in texts {
         match resolve_patterns(from_ref(text), fleet) {
@@ -680,7 +680,7 @@ pub fn select_part(texts: &[String], fleet: &Fleet) -> Result<Selection> {
 
 /// Like [`select_part`], for a query about the past. The arguments may also name targets and groups
 /// that are no longer in the fleet.
-pub(crate) fn select_past(texts: &[String], fleet: &Fleet) -> Result<Selection> {
+pub fn select_past(texts: &[String], fleet: &Fleet) -> Result<Selection> {
     let patterns = resolve_patterns(texts, fleet)?;
     if patterns.is_empty() {
         return Ok(Selection::default());

@@ -15,7 +15,7 @@ const NAMED_MAX: usize = 10;
 /// # Errors
 ///
 /// Fails if several have such a title.
-pub(crate) fn resolve_titles(
+pub fn resolve_titles(
     words: &[String],
     fleet: &Fleet,
     accepts: &dyn Fn(&[String]) -> bool,
@@ -46,7 +46,7 @@ pub(crate) fn resolve_titles(
 }
 
 /// Like [`resolve_titles`], for a command that is about the targets of today.
-pub(crate) fn resolve_current_titles(words: &[String], fleet: &Fleet) -> Result<Vec<String>> {
+pub fn resolve_current_titles(words: &[String], fleet: &Fleet) -> Result<Vec<String>> {
     resolve_titles(words, fleet, &|word| select_part(word, fleet).is_ok())
 }
 

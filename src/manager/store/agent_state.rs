@@ -32,7 +32,7 @@ const LONG_AWAY_MAX: usize = 500;
 
 /// A period during which the agent was disconnected.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Disconnection {
+pub(crate) struct Disconnection {
     /// When the last message from the agent arrived.
     pub heard: Wall,
     /// When the manager noticed the disconnection.
@@ -43,10 +43,10 @@ pub struct Disconnection {
     pub text: String,
     /// Whether the agent had not connected at all since the manager started. If so, the
     /// disconnection is counted from the manager's start time, which is stored in `heard`.
-    pub(crate) since_start: bool,
+    pub since_start: bool,
     /// Whether the disconnection has no known cause, and is therefore counted as an outage at the
     /// agent's location.
-    pub(crate) unexplained: bool,
+    pub unexplained: bool,
 }
 
 times!(Disconnection: heard, from, until; text, since_start, unexplained);
@@ -54,7 +54,7 @@ times!(Disconnection: heard, from, until; text, since_start, unexplained);
 object_fields!(Disconnection: heard, from, until, text, since_start or false, unexplained or false);
 
 impl Disconnection {
-    pub(crate) fn span(&self) -> Span {
+    pub fn span(&self) -> Span {
         Span { from: self.heard, until: self.until.unwrap_or(Wall::ONGOING) }
     }
 
@@ -67,7 +67,7 @@ impl Disconnection {
 /// boot time according to that clock, and the clock's offset from the manager's clock. See
 /// [`super::clock_correction`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ClockSetting {
+pub(crate) struct ClockSetting {
     pub epoch: Epoch,
     /// The sequence number of the first record to which this clock setting applies.
     pub seq: u64,
@@ -95,35 +95,35 @@ pub struct AgentState {
     /// Whether a second process keeps trying to connect as this agent.
     pub(crate) is_cloned: bool,
     /// The agent's id, as given in its first `hello` message.
-    pub id: Option<Id>,
-    pub saved: Wall,
-    pub clock_offset_ms: Option<i64>,
+    pub(crate) id: Option<Id>,
+    pub(crate) saved: Wall,
+    pub(crate) clock_offset_ms: Option<i64>,
     /// The ranges of records that the agent had stored as of its last report, oldest epoch first.
-    pub announced_epochs: Vec<EpochRange>,
-    pub states: Vec<RowState>,
+    pub(crate) announced_epochs: Vec<EpochRange>,
+    pub(crate) states: Vec<RowState>,
     pub(crate) memories: Vec<RowMemory>,
     /// The history of how the agent's clock was set, oldest first. Each entry applies to a range of
     /// records.
-    pub clock_sets: Vec<ClockSetting>,
+    pub(crate) clock_sets: Vec<ClockSetting>,
     /// The positions of those `clock_sets` whose `clock` record is in the history.
     pub(crate) stored_steps: Vec<(Epoch, u64)>,
     /// The ID of the host's latest boot, and the boot time in milliseconds on the manager's clock.
     /// Although this is a list, each update leaves only one entry in it.
-    pub boots: Vec<(String, i64)>,
+    pub(crate) boots: Vec<(String, i64)>,
     /// Whether the agent's clock has been compared with the manager's since this state was loaded.
     /// The comparison happens when a keepalive arrives. This field is not saved to disk.
-    pub has_compared: bool,
+    pub(crate) has_compared: bool,
     /// Whether offsets from before the manager's start are not final, because its clock has continued as
     /// it was. This field is not saved to disk.
     pub(crate) has_earlier_offsets: bool,
     /// The uptime of the agent's host, in milliseconds, when its clock was last compared with the
     /// manager's. The clocks are compared at each keepalive.
-    pub compared_up_ms: Option<u64>,
+    pub(crate) compared_up_ms: Option<u64>,
     /// The fallback clock offset, in milliseconds, for agent runs that have no entry in
     /// `clock_sets`.
-    pub otherwise_ms: Option<i64>,
+    pub(crate) otherwise_ms: Option<i64>,
     /// The latest disconnections, oldest first.
-    pub away: Vec<Disconnection>,
+    pub(crate) away: Vec<Disconnection>,
     /// What the manager has decided about the agent's latest doubts, oldest first.
     pub(crate) verdicts: Vec<Verdict>,
     /// The latest check-in of each heartbeat, for an agent that is restored from a backup.
@@ -159,7 +159,7 @@ impl AgentState {
     }
 
     /// Returns how many records the agent had in its spool, according to its latest report.
-    pub fn announced_count(&self) -> u64 {
+    pub(crate) fn announced_count(&self) -> u64 {
         let ranges = self.announced_epochs.iter();
         ranges.map(|r| (r.last + 1).saturating_sub(r.first)).sum()
     }
@@ -169,7 +169,7 @@ impl AgentState {
     ///
     /// If there are too many brief or too many long disconnections, the oldest of that kind is
     /// dropped.
-    pub fn record_disconnect(&mut self, heard: Wall, from: Wall, text: &str) {
+    pub(crate) fn record_disconnect(&mut self, heard: Wall, from: Wall, text: &str) {
         for (is_brief, limit) in [(true, BRIEF_AWAY_MAX), (false, LONG_AWAY_MAX)] {
             let count = self.away.iter().filter(|away| away.is_brief() == is_brief).count();
             let oldest = self.away.iter().position(|away| away.is_brief() == is_brief);
@@ -231,7 +231,7 @@ impl AgentState {
 
     /// Records that the agent reconnected at `at`. Does nothing unless the agent is recorded as
     /// disconnected.
-    pub fn record_reconnect(&mut self, at: Wall) {
+    pub(crate) fn record_reconnect(&mut self, at: Wall) {
         if let Some(away) = self.away.last_mut() {
             away.until.get_or_insert(at);
         }
@@ -244,11 +244,11 @@ impl AgentState {
 
     /// Loads an agent's state, or returns `None` if the file is missing or damaged. A damaged file
     /// is moved aside, so only the manager that owns `data` may call this.
-    pub fn load_own(data: &Path, agent: &Name) -> Result<Option<AgentState>> {
+    pub(crate) fn load_own(data: &Path, agent: &Name) -> Result<Option<AgentState>> {
         file(data, agent).load()
     }
 
-    pub fn save(&self, data: &Path, agent: &Name) -> Result<()> {
+    pub(crate) fn save(&self, data: &Path, agent: &Name) -> Result<()> {
         file(data, agent).save(self)
     }
 }
@@ -257,7 +257,7 @@ impl AgentState {
 ///
 /// As a side effect, this moves damaged state files aside. It does so even for agents that have
 /// left the fleet, because reports still read their files.
-pub fn last_saved(data: &Path) -> Result<Wall> {
+pub(crate) fn last_saved(data: &Path) -> Result<Wall> {
     let mut last = Wall(0);
     for agent in names(data)? {
         match AgentState::load_own(data, &agent) {
@@ -269,7 +269,7 @@ pub fn last_saved(data: &Path) -> Result<Wall> {
 }
 
 /// Returns the sorted names of all agents that have a state file.
-pub fn names(data: &Path) -> Result<Vec<Name>> {
+pub(crate) fn names(data: &Path) -> Result<Vec<Name>> {
     let files = files::list_dir(&data.join("agents"))?;
     let names = files.iter().filter_map(|file| file.strip_suffix(".json")?.parse().ok());
     let mut names: Vec<Name> = names.collect();
@@ -282,7 +282,7 @@ fn file(data: &Path, agent: &Name) -> StateFile {
 }
 
 /// Returns the path of an agent's state file.
-pub fn path(data: &Path, agent: &Name) -> PathBuf {
+pub(crate) fn path(data: &Path, agent: &Name) -> PathBuf {
     data.join("agents").join(format!("{agent}.json"))
 }
 

@@ -17,7 +17,7 @@ use crate::sys::files::{self, StateFile};
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::lock;
 
-pub(crate) const DAY_MS: u64 = 86_400_000;
+pub const DAY_MS: u64 = 86_400_000;
 /// How much of a day's file is read at first to find its header.
 const HEADER_BYTES: usize = 2048;
 /// The maximum number of separate periods that were deleted without being archived. The oldest are joined.
@@ -25,7 +25,7 @@ const NEVER_ARCHIVED_MAX: usize = 1_000;
 
 /// A UTC day, counted from the Unix epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Day(pub u64);
+pub struct Day(pub u64);
 
 impl Day {
     pub fn of(at: Wall) -> Day {
@@ -43,7 +43,7 @@ impl Day {
 
 /// How far a run had been delivered when a day was archived.
 #[derive(Debug)]
-pub(crate) struct RunEnd {
+pub struct RunEnd {
     pub epoch: Epoch,
     pub seq: u64,
     pub at: Wall,
@@ -68,13 +68,13 @@ impl Field for Spans {
 }
 
 /// Parses one line of a day's file. Returns `None` if it is damaged.
-pub(crate) fn parse_line<T: Field>(line: &str) -> Option<T> {
+pub fn parse_line<T: Field>(line: &str) -> Option<T> {
     record::verify(line.as_bytes()).ok()?;
     T::read(&json::parse(line.as_bytes()).ok()?).ok()
 }
 
 /// The directory with the archived days of one history.
-pub(crate) struct ArchiveDir {
+pub struct ArchiveDir {
     id: Id,
     path: PathBuf,
 }
@@ -172,7 +172,7 @@ impl ArchiveDir {
 
 /// A manager's access to its archive. All changes go through it, so that it knows the sizes.
 #[derive(Default)]
-pub(crate) struct ArchiveStore {
+pub struct ArchiveStore {
     /// The size of each directory that has been measured. The lock is held during a change.
     bytes: Mutex<HashMap<Id, u64>>,
     /// Notified when there may be something to archive or to erase.

@@ -20,7 +20,7 @@ use crate::sys::files::StateFile;
 const DORMANT_FILES_MAX: usize = 100;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct HeartbeatSecrets {
+pub struct HeartbeatSecrets {
     /// The time of the last fleet file edit that the target names in `secrets` reflect. A target
     /// that was renamed later is still listed under its old name.
     named_at: Wall,
@@ -117,7 +117,7 @@ impl HeartbeatSecrets {
     pub fn add_hashes(&self, targets: &mut [Target]) {
         for target in targets {
             let Some(secret) = self.secrets.get(&target.name) else { continue };
-            if let Some(check_in) = Arc::make_mut(&mut target.terms).kind.check_in_settings() {
+            if let Some(check_in) = Arc::make_mut(&mut target.settings).kind.check_in_settings() {
                 *check_in.secret_hash = Some(SecretHash::of(secret));
             }
         }

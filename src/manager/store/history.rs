@@ -62,7 +62,7 @@ pub fn read_agent_name(dir: &Path) -> Option<Name> {
 
 /// Reads the former names of the agent whose history is in `dir`, oldest first. Each is paired with
 /// the time at which the agent first connected under the next name.
-pub(crate) fn read_former_names(dir: &Path) -> Vec<(Wall, Name)> {
+pub fn read_former_names(dir: &Path) -> Vec<(Wall, Name)> {
     former_names_file(dir).read().ok().flatten().unwrap_or_default()
 }
 
@@ -198,7 +198,7 @@ impl History {
     }
 
     /// Returns the last sequence number that is already synced, if `epoch` is being written.
-    pub(crate) fn synced_cursor(&self, epoch: Epoch) -> Option<u64> {
+    pub fn synced_cursor(&self, epoch: Epoch) -> Option<u64> {
         let durable = self.writer.as_ref()?.durable;
         (durable.epoch == epoch).then_some(durable.last)
     }
@@ -387,7 +387,7 @@ impl History {
         self.runs.save()
     }
 
-    pub(crate) fn save_new_runs(&mut self) -> Result<()> {
+    pub fn save_new_runs(&mut self) -> Result<()> {
         if self.runs.has_new_run { self.runs.save() } else { Ok(()) }
     }
 
@@ -405,7 +405,7 @@ impl History {
     }
 
     /// Like [`History::next_to_compact`], however much is compacted already.
-    pub(crate) fn oldest_uncompacted(&self) -> Option<(Segment, Vec<InFlight>)> {
+    pub fn oldest_uncompacted(&self) -> Option<(Segment, Vec<InFlight>)> {
         let live = self.writer.as_ref().map(|writer| writer.durable.epoch);
         let segment = self.index.oldest_uncompacted(live)?;
         let mut boundaries = self.index.edges_in(segment);
@@ -417,7 +417,7 @@ impl History {
     }
 
     /// Returns the segments of the oldest run. [`History::delete_oldest`] deletes the first.
-    pub(crate) fn oldest_run(&self) -> &[Segment] {
+    pub fn oldest_run(&self) -> &[Segment] {
         self.index.epochs().next().map_or(&[], |run| &run.segments)
     }
 
@@ -465,10 +465,10 @@ impl History {
         // Otherwise, read its real end from the file. The assumption is a last resort: if a segment
         // between the two was lost, its records would be counted as deliberately deleted.
         if files::stamp(&oldest.path).is_none() {
-            return Ok(next.base);
+            return Ok(next.header);
         }
         let end = oldest.end()?;
-        Ok(if end.last > 0 { end } else { next.base })
+        Ok(if end.last > 0 { end } else { next.header })
     }
 }
 
@@ -626,7 +626,7 @@ mod tests {
     /// The first number of each segment, by run.
     fn firsts(history: &History) -> Vec<(Epoch, u64)> {
         let epochs = history.index.epochs();
-        epochs.flat_map(|e| e.segments.iter().map(|s| (e.epoch, s.base.last + 1))).collect()
+        epochs.flat_map(|e| e.segments.iter().map(|s| (e.epoch, s.header.last + 1))).collect()
     }
 
     #[test]

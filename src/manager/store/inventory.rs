@@ -22,7 +22,7 @@ const AROUND_STEP: Duration = Duration::from_secs(86_400);
 
 /// What is left of some records, in ascending order of detail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Remains {
+pub enum Remains {
     /// Some or all of them were deleted.
     Incomplete,
     Summarised,
@@ -31,7 +31,7 @@ pub(crate) enum Remains {
 
 /// The extent of one segment. Times are on the manager's clock.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct SegmentExtent {
+pub struct SegmentExtent {
     pub epoch: Epoch,
     pub numbers: SeqSpan,
     /// The times of the first and the last record, unless there are only gaps.
@@ -42,7 +42,7 @@ pub(crate) struct SegmentExtent {
 impl SegmentExtent {
     /// Reads the extent of a segment in an open history. Returns `None` if it is unreadable.
     pub fn of(segment: &Segment, clocks: &Clocks) -> Option<SegmentExtent> {
-        let SegmentHeader { epoch, order, last, .. } = segment.base;
+        let SegmentHeader { epoch, order, last, .. } = segment.header;
         let name = segment.path.file_name()?.to_str()?.to_string();
         let name = SegmentName { order, epoch, first: last + 1, name };
         SegmentExtent::read(segment.path.parent()?, &name, clocks)
@@ -100,7 +100,7 @@ impl SegmentExtent {
 
 /// The readable segments of a history, in the order of their records.
 #[derive(Debug, Default)]
-pub(crate) struct Inventory {
+pub struct Inventory {
     pub segments: Vec<SegmentExtent>,
 }
 

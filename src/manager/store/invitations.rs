@@ -22,7 +22,7 @@ use crate::sys::clock;
 use crate::sys::files::{self, KeyFile, KeyHolder, StateFile};
 
 /// How long an invitation remains valid.
-pub(crate) const VALID_FOR: Duration = Duration::from_secs(86_400);
+pub const VALID_FOR: Duration = Duration::from_secs(86_400);
 
 /// Maximum size of an agent's list of revoked keys, which is enough for 3,000 keys.
 const REVOKED_BYTES_MAX: usize = 64 * 1024;
@@ -55,7 +55,7 @@ fn save(path: &Path, key: &Key) -> Result<()> {
 
 /// Locks the agent out by saving a random key for it that nobody knows. While that key is in place,
 /// the agent can't authenticate with a key from the fleet file's `defaults` either.
-pub(crate) fn lock_out(data: &Path, agent: &Name) -> Result<()> {
+pub fn lock_out(data: &Path, agent: &Name) -> Result<()> {
     files::ensure_dir(&data.join("keys"))?;
     save(&key_file(data, agent), &Key::new(agent.clone(), files::random_secret()?))
 }
@@ -76,12 +76,12 @@ pub fn invite(data: &Path, agent: &Name, has_joined: bool) -> Result<Key> {
 }
 
 /// Returns the file that keeps the `--public-address` with which `agent` was last invited.
-pub(crate) fn address_file(data: &Path, agent: &Name) -> StateFile {
+pub fn address_file(data: &Path, agent: &Name) -> StateFile {
     StateFile::new(file(data, agent, "address"), "the address in an invitation")
 }
 
 /// Returns whether `agent` was last invited to reach the manager by a host name.
-pub(crate) fn has_host_name(data: &Path, agent: &Name) -> bool {
+pub fn has_host_name(data: &Path, agent: &Name) -> bool {
     let address: String = address_file(data, agent).read_or_default();
     address.parse::<HostPort>().is_ok_and(|address| matches!(address.host, Host::Name(_)))
 }
@@ -111,7 +111,7 @@ pub fn load_active_fleet(data: &Path, path: &Path) -> Result<Fleet> {
 
 /// Like [`load_active_fleet`], but loads the version of the file that the manager applied last.
 /// Returns `None` if there is no usable copy of that version.
-pub(crate) fn load_last_valid_fleet(data: &Path, path: &Path) -> Option<Fleet> {
+pub fn load_last_valid_fleet(data: &Path, path: &Path) -> Option<Fleet> {
     let now = clock::wall();
     Some(activate(data, fleet_file::load_copy(data, path, KeyRule::Waived, now)?, now))
 }
@@ -153,7 +153,7 @@ pub fn revoke(data: &Path, agent: &Name) -> Result<()> {
 /// # Errors
 ///
 /// Fails if the list is unreadable or damaged. Any of the agent's keys may then be a revoked one.
-pub(crate) fn revoked_keys(data: &Path, agent: &Name) -> Result<Vec<KeyId>> {
+pub fn revoked_keys(data: &Path, agent: &Name) -> Result<Vec<KeyId>> {
     let path = file(data, agent, REVOKED);
     if !files::exists(&path) {
         return Ok(Vec::new());
@@ -165,7 +165,7 @@ pub(crate) fn revoked_keys(data: &Path, agent: &Name) -> Result<Vec<KeyId>> {
 }
 
 /// Adds `keys` to the agent's list of revoked keys.
-pub(crate) fn record_revoked(data: &Path, agent: &Name, keys: &[Key]) -> Result<()> {
+pub fn record_revoked(data: &Path, agent: &Name, keys: &[Key]) -> Result<()> {
     if keys.is_empty() {
         return Ok(());
     }
@@ -182,7 +182,7 @@ pub(crate) fn record_revoked(data: &Path, agent: &Name, keys: &[Key]) -> Result<
 
 /// If the key that `agent` received when it joined is damaged, keeps the file as `.bad` and locks the
 /// agent out, so that the other agents can still be served. Returns a notice in that case.
-pub(crate) fn replace_damaged_key(data: &Path, agent: &FleetAgent) -> Result<Option<String>> {
+pub fn replace_damaged_key(data: &Path, agent: &FleetAgent) -> Result<Option<String>> {
     let Some(path) = key_file_of(data, agent) else { return Ok(None) };
     let bytes = files::read_private(&path, "key file", key::FILE_BYTES_MAX)?;
     if key::parse_file(&bytes).is_ok_and(|keys| !keys.is_empty()) {
@@ -199,7 +199,7 @@ pub(crate) fn replace_damaged_key(data: &Path, agent: &FleetAgent) -> Result<Opt
 }
 
 /// Opens the file with the keys of `agent`, or returns `None` if it has none.
-pub(crate) fn open_keys(data: &Path, fleet: &Fleet, agent: &FleetAgent) -> Result<Option<KeyFile>> {
+pub fn open_keys(data: &Path, fleet: &Fleet, agent: &FleetAgent) -> Result<Option<KeyFile>> {
     let path = key_file_of(data, agent)
         .or_else(|| fleet.key_file_of(agent).map(|text| fleet.base.join(text)));
     path.map(|path| KeyFile::open(path, KeyHolder::ManagerOf(agent.name.clone()))).transpose()

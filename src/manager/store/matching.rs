@@ -18,7 +18,7 @@ use crate::sys::journal::{Item, SegmentName, walk};
 ///
 /// To match a result, it needs the target's address from the `began` record that marks the start of
 /// probing. If reading starts after that record, the matcher searches backwards for it.
-pub(crate) struct HistoryMatcher {
+pub struct HistoryMatcher {
     matcher: Matcher,
     dir: PathBuf,
     earlier: Option<EarlierRecords>,
@@ -63,7 +63,7 @@ impl HistoryMatcher {
 }
 
 /// Returns the current and former names of the agent whose history is stored in `dir`.
-pub(crate) fn agent_names(dir: &Path, agent: &Name, catalogue: &Catalogue) -> AgentNames {
+pub fn agent_names(dir: &Path, agent: &Name, catalogue: &Catalogue) -> AgentNames {
     AgentNames::new(catalogue, read_former_names(dir), agent)
 }
 

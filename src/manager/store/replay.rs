@@ -76,7 +76,7 @@ pub(crate) fn replay_period(
 
 /// Like `replay_period`, but reads the records on a background thread and returns an iterator over
 /// them. The last item may be an error.
-pub fn read_ahead<'s>(
+pub(crate) fn read_ahead<'s>(
     scope: &'s Scope<'s, '_>,
     dir: &'s Path,
     clocks: &'s Clocks,
@@ -160,7 +160,7 @@ fn read_batches<'s>(
 
 /// Like [`replay`], but passes each record to the callback as an unparsed line, after verifying its
 /// checksum.
-pub fn lines(
+pub(crate) fn lines(
     dir: &Path,
     clocks: &Clocks,
     since: Wall,
@@ -270,7 +270,7 @@ pub(crate) fn last_end_before(
 }
 
 /// Returns the clock-corrected time of a segment's first record, or `None` if it can't be read.
-pub fn segment_start(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
+pub(crate) fn segment_start(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
     let record = first_record(dir, segment)?;
     Some(clocks.manager_time(segment.epoch, record.seq, record.at))
 }
@@ -312,7 +312,7 @@ fn segment_end(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wal
 
 /// Returns the time from which all results are stored in full. Earlier results have been
 /// summarised.
-pub fn uncompacted_since(data: &Path) -> Result<Wall> {
+pub(crate) fn uncompacted_since(data: &Path) -> Result<Wall> {
     let mut since = Wall(0);
     for (agent, id, dir) in histories(data)? {
         let segments = epochs(&dir)?.concat();
@@ -328,13 +328,13 @@ pub fn uncompacted_since(data: &Path) -> Result<Wall> {
 }
 
 /// Lists the segments in `dir`, grouped by epoch, oldest first. A missing directory has none.
-pub fn epochs(dir: &Path) -> Result<Vec<Vec<SegmentName>>> {
+pub(crate) fn epochs(dir: &Path) -> Result<Vec<Vec<SegmentName>>> {
     let segments = if files::is_dir(dir) { list_segments(dir)? } else { Vec::new() };
     Ok(segments.chunk_by(|a, b| a.epoch == b.epoch).map(<[_]>::to_vec).collect())
 }
 
 /// Returns the last sequence number in the given segments of one epoch.
-pub fn last_number(dir: &Path, segments: &[SegmentName]) -> Result<u64> {
+pub(crate) fn last_number(dir: &Path, segments: &[SegmentName]) -> Result<u64> {
     // Read the last two segments rather than just the last, because after a failed fsync the older
     // one can end at a higher sequence number than the newer one.
     let from = segments.len().saturating_sub(2);

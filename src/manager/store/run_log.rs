@@ -241,7 +241,7 @@ impl Runs {
         self.is_dirty |= !is_intact;
         self.has_new_run |= !is_intact;
         for epoch in index.epochs() {
-            let first = &epoch.segments[0].base;
+            let first = &epoch.segments[0].header;
             if !is_intact && first.last > self.get(epoch.epoch).deleted.last {
                 self.record_deletion(first);
             }

@@ -21,21 +21,21 @@ const USUAL_LATENCY: &str = "Usual latency";
 const LOOKUPS: &str = "Name lookups";
 
 /// What screens call a poor line that only waits for its all-clear.
-pub(crate) const GOOD_AGAIN: &str = "good again";
+pub const GOOD_AGAIN: &str = "good again";
 
 /// What the operator can do about a line that is not measured.
-pub(crate) const REMEDY: &str =
+pub const REMEDY: &str =
     "To monitor the line, add a public target (any host on the internet) for the site's agent.";
 
 /// Formats the packet loss, as in `2.1%` or `2.1% (unconfirmed)`, or returns `None` if it is unknown.
-pub(crate) fn describe_loss(quality: &QualitySummary) -> Option<String> {
+pub fn describe_loss(quality: &QualitySummary) -> Option<String> {
     let share = quality.loss().short_percent()?;
     Some(if quality.is_unconfirmed() { format!("{share} (unconfirmed)") } else { share })
 }
 
 /// Describes the measurements, as in `latency 18ms, jitter 2.1ms, packet loss 0%`, or returns `None`
 /// if there are none.
-pub(crate) fn describe_quality(quality: &QualitySummary) -> Option<String> {
+pub fn describe_quality(quality: &QualitySummary) -> Option<String> {
     let mut parts = Vec::new();
     if let Some(latency) = quality.latency() {
         parts.push(format!("latency {}", format_latency(latency.p50_us)));
@@ -48,7 +48,7 @@ pub(crate) fn describe_quality(quality: &QualitySummary) -> Option<String> {
 
 /// Returns the labelled measurements that go beside those of the whole line: its usual latency, the way
 /// to the site's router, and the name server.
-pub(crate) fn local_facts(quality: &QualitySummary) -> Vec<(&'static str, String)> {
+pub fn local_facts(quality: &QualitySummary) -> Vec<(&'static str, String)> {
     let mut facts = Vec::new();
     facts.extend(quality.usual_us().map(|us| (USUAL_LATENCY, format_latency(us))));
     facts.extend(describe_gateway(quality).map(|text| ("To the router", text)));
@@ -57,7 +57,7 @@ pub(crate) fn local_facts(quality: &QualitySummary) -> Vec<(&'static str, String
 }
 
 /// Returns a clause that names the LAN, if that explains most of the latency or the loss.
-pub(crate) fn blame_lan(quality: &QualitySummary) -> Option<&'static str> {
+pub fn blame_lan(quality: &QualitySummary) -> Option<&'static str> {
     match (quality.lan_explains_delay(), quality.lan_explains_loss()) {
         (true, true) => Some("most of the delay and the loss arise in the LAN"),
         (true, false) => Some("most of the delay arises in the LAN"),
@@ -77,7 +77,7 @@ fn describe_gateway(quality: &QualitySummary) -> Option<String> {
     ))
 }
 
-pub(crate) fn is_lan_down(agent: &AgentStatus) -> bool {
+pub fn is_lan_down(agent: &AgentStatus) -> bool {
     agent.line.state == LineState::Unknown && agent.is_connected() && agent.uplink_down.is_some()
 }
 
@@ -86,7 +86,7 @@ fn has_no_name_server(agent: &AgentStatus) -> bool {
 }
 
 /// Returns since when a site's line has been good, if the wait for its all-clear is the worst problem.
-pub(crate) fn good_since(agent: &AgentStatus) -> Option<Wall> {
+pub fn good_since(agent: &AgentStatus) -> Option<Wall> {
     agent
         .line
         .good_since
@@ -94,7 +94,7 @@ pub(crate) fn good_since(agent: &AgentStatus) -> Option<Wall> {
 }
 
 /// Returns the words that follow [`GOOD_AGAIN`] if that applies, as in `for 8m, after packet loss`.
-pub(crate) fn describe_recovery(
+pub fn describe_recovery(
     agent: &AgentStatus,
     now: Wall,
     format_age: fn(Duration) -> String,
@@ -104,7 +104,7 @@ pub(crate) fn describe_recovery(
 }
 
 /// Returns the sentence about the `problem` of a site.
-pub(crate) fn problem_sentence(agent: &AgentStatus, problem: SiteProblem) -> String {
+pub fn problem_sentence(agent: &AgentStatus, problem: SiteProblem) -> String {
     match problem {
         SiteProblem::Poor(part) if good_since(agent).is_some() => {
             capitalise(&describe_part(part, agent.place(), GOOD_AGAIN))
@@ -114,7 +114,7 @@ pub(crate) fn problem_sentence(agent: &AgentStatus, problem: SiteProblem) -> Str
 }
 
 /// Returns the state of a site in a few words, which name the part that is at fault.
-pub(crate) fn site_state(agent: &AgentStatus) -> &'static str {
+pub fn site_state(agent: &AgentStatus) -> &'static str {
     match agent.line.state {
         LineState::Unknown if !agent.is_connected() => NO_CONTACT,
         LineState::Unknown if is_lan_down(agent) => LAN_DOWN,
@@ -138,17 +138,17 @@ fn has_outdated_figures(agent: &AgentStatus) -> bool {
 }
 
 /// Describes notable packet loss at a site, unless that was measured before its outage.
-pub(crate) fn current_loss(agent: &AgentStatus) -> Option<String> {
+pub fn current_loss(agent: &AgentStatus) -> Option<String> {
     agent.describe_loss().filter(|_| !has_outdated_figures(agent))
 }
 
 /// Returns whether something is wrong with a site or its agent now.
-pub(crate) fn has_problem(agent: &AgentStatus) -> bool {
+pub fn has_problem(agent: &AgentStatus) -> bool {
     !agent.is_connected() || agent.needs_attention() || agent.site_problem().is_some()
 }
 
 /// Returns the key that sorts sites with the worst current problem first.
-pub(crate) fn site_rank(agent: &AgentStatus) -> impl Ord + use<> {
+pub fn site_rank(agent: &AgentStatus) -> impl Ord + use<> {
     let severity: u64 = agent.line.symptoms.values().map(|period| period.extent().severity()).sum();
     let is_muted = agent.is_muted && has_problem(agent);
     Reverse((
@@ -161,14 +161,14 @@ pub(crate) fn site_rank(agent: &AgentStatus) -> impl Ord + use<> {
     ))
 }
 
-pub(crate) fn worst_first(agents: &[AgentStatus]) -> Vec<&AgentStatus> {
+pub fn worst_first(agents: &[AgentStatus]) -> Vec<&AgentStatus> {
     let mut sorted = Vec::from_iter(agents);
     sorted.compact_sort_by_key(|agent| site_rank(agent));
     sorted
 }
 
 /// Returns the class that gives the agent's line its colour.
-pub(crate) fn line_class(agent: &AgentStatus) -> StateClass {
+pub fn line_class(agent: &AgentStatus) -> StateClass {
     match agent.line.state {
         _ if agent.is_in_maintenance => StateClass::Muted,
         LineState::Unknown if is_lan_down(agent) => StateClass::Down,
@@ -181,7 +181,7 @@ pub(crate) fn line_class(agent: &AgentStatus) -> StateClass {
 }
 
 /// Returns sentences that explain what is not known about the line, and what to do about it.
-pub(crate) fn line_hints(agent: &AgentStatus) -> Vec<&'static str> {
+pub fn line_hints(agent: &AgentStatus) -> Vec<&'static str> {
     let mut hints = Vec::new();
     if agent.line.needs_public_target {
         hints.push(REMEDY);
@@ -203,7 +203,7 @@ pub(crate) fn line_hints(agent: &AgentStatus) -> Vec<&'static str> {
 
 /// Returns what else is known about the site, such as its last addresses and its note, each with a
 /// label. They are untrusted text.
-pub(crate) fn line_facts(agent: &AgentStatus) -> Vec<(&'static str, String)> {
+pub fn line_facts(agent: &AgentStatus) -> Vec<(&'static str, String)> {
     let line = &agent.line;
     let mut facts = local_facts(&line.quality);
     facts.extend(describe_quality(&line.manager_path).map(|text| ("Path to the manager", text)));

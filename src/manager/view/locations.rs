@@ -39,7 +39,7 @@ words! {
 }
 
 impl StateClass {
-    pub(crate) fn of(status: Status) -> StateClass {
+    pub fn of(status: Status) -> StateClass {
         match status {
             Status::Down => StateClass::Down,
             Status::Unreachable | Status::NotMeasured | Status::Waiting => StateClass::Unreachable,
@@ -50,7 +50,7 @@ impl StateClass {
     }
 
     /// Returns what people read for the class as a whole.
-    pub(crate) fn word(self) -> &'static str {
+    pub fn word(self) -> &'static str {
         if self == StateClass::Muted { WITHOUT_ALERTS } else { self.as_str() }
     }
 }
@@ -81,7 +81,7 @@ impl Cell {
 
 /// Returns the latency of a row's latest successful probe, in microseconds. A row is still up after
 /// a single failure, whose duration is no latency.
-pub(crate) fn latest_latency(row: &RowStatus) -> Option<u64> {
+pub fn latest_latency(row: &RowStatus) -> Option<u64> {
     let us = row.us?;
     if row.why.is_none() {
         return Some(us);
@@ -90,7 +90,7 @@ pub(crate) fn latest_latency(row: &RowStatus) -> Option<u64> {
 }
 
 /// Returns the [`latest_latency`] of a target that is up or slow.
-pub(crate) fn current_latency(target: &TargetStatus<'_>) -> Option<u64> {
+pub fn current_latency(target: &TargetStatus<'_>) -> Option<u64> {
     let agreeing = target.rows.iter().filter(|row| row.state == target.state);
     let latest = agreeing.max_by_key(|row| row.at)?;
     latest_latency(latest).filter(|_| target.state.is_responding() == Some(true))
@@ -127,7 +127,7 @@ pub struct LocationMatrix<'s> {
 type SparseCells = Vec<(usize, Cell)>;
 
 /// Finds a target's agents without going through all others.
-pub(crate) struct AgentIndex<'a> {
+pub struct AgentIndex<'a> {
     agents: &'a [AgentStatus],
     positions: HashMap<&'a Name, usize>,
 }
@@ -147,14 +147,9 @@ impl<'a> AgentIndex<'a> {
 }
 
 impl<'s> LocationMatrix<'s> {
-    /// Builds a row for each target, in order, and a column for each agent that probes any of them.
-    pub fn new(targets: &[TargetStatus<'s>], agents: &[AgentStatus]) -> LocationMatrix<'s> {
-        LocationMatrix::within(targets, agents, usize::MAX)
-    }
-
     /// Like [`LocationMatrix::new`], with at most `max_columns` columns. The locations whose results
     /// differ most from the rest keep their own, and the others are merged into one.
-    pub(crate) fn within(
+    pub fn within(
         targets: &[TargetStatus<'s>],
         agents: &[AgentStatus],
         max_columns: usize,
@@ -163,7 +158,7 @@ impl<'s> LocationMatrix<'s> {
     }
 
     /// Like [`LocationMatrix::within`], but a failed check is shown even while its target is still up.
-    pub(crate) fn of_latest_checks(
+    pub fn of_latest_checks(
         targets: &[TargetStatus<'s>],
         agents: &[AgentStatus],
         max_columns: usize,
@@ -201,11 +196,7 @@ impl<'s> LocationMatrix<'s> {
 
     /// Gives the rows their `cells`, in at most `max_columns` columns. Locations without any cell
     /// are dropped.
-    pub(crate) fn filled(
-        mut self,
-        cells: Vec<SparseCells>,
-        max_columns: usize,
-    ) -> LocationMatrix<'s> {
+    pub fn filled(mut self, cells: Vec<SparseCells>, max_columns: usize) -> LocationMatrix<'s> {
         let mut kept = columns_by_rarity(&cells);
         let mut merged = Vec::new();
         if kept.len() > max_columns {
@@ -335,13 +326,13 @@ pub fn strip_connect_prefix(text: &str) -> String {
 }
 
 /// Removes the prefix with which an agent marks a failure as that of its own network.
-pub(crate) fn strip_excuse(text: &str) -> &str {
+pub fn strip_excuse(text: &str) -> &str {
     text.strip_prefix("no network: ").unwrap_or(text)
 }
 
 /// Returns the error with which a target fails, overall or from some locations. An unreachable target
 /// has none, because the fault lies elsewhere.
-pub(crate) fn reason(target: &TargetStatus<'_>) -> Option<String> {
+pub fn reason(target: &TargetStatus<'_>) -> Option<String> {
     let failed = target.rows.iter().filter(|row| {
         (row.state == State::Down && row.why.is_some())
             || (row.is_failing && target.status() == Status::Failing)
@@ -362,7 +353,7 @@ pub(crate) fn reason(target: &TargetStatus<'_>) -> Option<String> {
 
 /// Returns what else is unusual about the target itself: where its problem lies, what limits its
 /// check, and warnings about its certificate.
-pub(crate) fn remarks(
+pub fn remarks(
     target: &TargetStatus<'_>,
     agents: &[impl Borrow<AgentStatus>],
     now: Wall,
@@ -383,18 +374,14 @@ pub(crate) fn remarks(
 }
 
 /// Returns whether a warning about a target's certificate is open, even if it is silenced.
-pub(crate) fn has_certificate_warning(target: &OverallStatus) -> bool {
+pub fn has_certificate_warning(target: &OverallStatus) -> bool {
     (target.cert_due || target.has_other_certificate)
         && !target.has_alerts_off
         && !target.is_paused()
 }
 
 /// Returns those of the [`remarks`] that are about the certificate.
-pub(crate) fn certificate_remarks(
-    target: &TargetStatus<'_>,
-    now: Wall,
-    zone: &Zone,
-) -> Vec<String> {
+pub fn certificate_remarks(target: &TargetStatus<'_>, now: Wall, zone: &Zone) -> Vec<String> {
     let mut remarks = Vec::new();
     if target.has_other_certificate {
         remarks.push(Problem::CertificateDiffers.describe().to_string());
@@ -417,7 +404,7 @@ pub(crate) fn certificate_remarks(
 }
 
 /// If a target has no current results, describes those of its agents that can't provide any.
-pub(crate) fn describe_missing_agents(
+pub fn describe_missing_agents(
     target: &TargetStatus<'_>,
     agents: &[impl Borrow<AgentStatus>],
 ) -> Option<String> {
@@ -468,7 +455,7 @@ pub fn describe_unavailable_agents<'a>(
 }
 
 /// Returns what people call the site of the agent `name`, or that name if it is not among `agents`.
-pub(crate) fn site_title<'a>(name: &'a str, agents: &'a [impl Borrow<AgentStatus>]) -> &'a str {
+pub fn site_title<'a>(name: &'a str, agents: &'a [impl Borrow<AgentStatus>]) -> &'a str {
     let mut agents = agents.iter().map(Borrow::<AgentStatus>::borrow);
     agents.find(|agent| agent.name.as_str() == name).map_or(name, |agent| &agent.title)
 }
@@ -575,7 +562,7 @@ mod tests {
                 LinkState { connected, since: NOW.before(terms.interval), ..LinkState::default() };
             if name == "old" {
                 let mut website = target(0);
-                Arc::make_mut(&mut website.terms).kind = CheckKind::Http(Arc::default());
+                Arc::make_mut(&mut website.settings).kind = CheckKind::Http(Arc::default());
                 let (_, limitations) = Capabilities::of_older_agent(true).adapt(&[website].into());
                 link.limitations = Some(Arc::new(limitations));
             }

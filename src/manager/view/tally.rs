@@ -9,7 +9,7 @@ use crate::model::wording::{SILENCED, Status};
 
 /// The number of targets in each state. It is displayed as in `1 down, 5 up (2 silenced)`.
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
+pub struct Tally {
     by_status: BTreeMap<Status, usize>,
     /// How many of those targets are silenced, whatever their state.
     pub silenced: usize,

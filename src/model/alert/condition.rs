@@ -35,7 +35,7 @@ words! {
 
 /// How much attention a message demands. Each format maps this to its own levels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Urgency {
+pub enum Urgency {
     /// Nothing is wrong, or no longer.
     Info,
     /// Something works less well than it should, or part of the monitoring has failed.
@@ -46,11 +46,11 @@ pub(crate) enum Urgency {
 
 impl Urgency {
     /// Returns whether a message is meant to wake its reader.
-    pub(crate) fn wakes(self) -> bool {
+    pub fn wakes(self) -> bool {
         self == Urgency::Urgent
     }
 
-    pub(crate) fn describe(self) -> &'static str {
+    pub fn describe(self) -> &'static str {
         match self {
             Urgency::Info => "info",
             Urgency::Warning => "warning",
@@ -60,7 +60,7 @@ impl Urgency {
 }
 
 impl Condition {
-    pub(crate) fn urgency(self) -> Urgency {
+    pub fn urgency(self) -> Urgency {
         match self {
             Condition::Down | Condition::Away | Condition::UplinkDown => Urgency::Urgent,
             Condition::Trouble
@@ -100,7 +100,7 @@ impl Condition {
     }
 
     /// Like [`Condition::display_name`], which logs and JSON keep, but in the words of the displays.
-    pub(crate) fn plain_name(self, subject: &Subject) -> &'static str {
+    pub fn plain_name(self, subject: &Subject) -> &'static str {
         match (LineAlert::of(subject, self), self) {
             (Some(LineAlert::Degraded(_)), _) => POOR,
             (Some(LineAlert::DegradedEarlier), _) => "poor earlier",
@@ -113,7 +113,7 @@ impl Condition {
     }
 
     /// Returns whether an agent in this condition is cut off or has lost its network.
-    pub(crate) fn is_site_outage(self) -> bool {
+    pub fn is_site_outage(self) -> bool {
         matches!(self, Condition::Away | Condition::UplinkDown)
     }
 
@@ -146,7 +146,7 @@ impl Condition {
 
 impl Change {
     /// Returns whether a lesser problem has turned into one that wakes people.
-    pub(crate) fn is_escalation(&self) -> bool {
+    pub fn is_escalation(&self) -> bool {
         let is_lasting_loss =
             (self.was.condition, self.is.condition) == (Condition::Flapping, Condition::Partly);
         let was = self.was.condition.urgency();
@@ -155,14 +155,14 @@ impl Change {
     }
 
     /// Returns whether a site is back from an outage, although it may still be flapping.
-    pub(crate) fn ends_site_outage(&self) -> bool {
+    pub fn ends_site_outage(&self) -> bool {
         self.was.condition.is_site_outage()
             && matches!(self.is.condition, Condition::Fine | Condition::Flapping)
     }
 
     /// If this change ends a problem of a target or a site, returns the words that follow its name,
     /// such as `was down`.
-    pub(crate) fn describe_ended_problem(&self) -> Option<&'static str> {
+    pub fn describe_ended_problem(&self) -> Option<&'static str> {
         let has_ended = matches!(
             (self.was.condition, self.is.condition),
             (_, Condition::Fine) | (Condition::Down, Condition::Slow)

@@ -24,7 +24,7 @@ impl ServerUrl for HttpUrl {
 
 /// The URL of an HTTP proxy.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ProxyUrl(HttpUrl);
+pub struct ProxyUrl(HttpUrl);
 
 impl FromStr for ProxyUrl {
     type Err = String;
@@ -57,7 +57,7 @@ impl ServerUrl for ProxyUrl {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Endpoint<T> {
     pub url: T,
-    pub(crate) credentials: Option<Credentials>,
+    pub credentials: Option<Credentials>,
 }
 
 impl<T: ServerUrl> FromStr for Endpoint<T> {
@@ -120,12 +120,12 @@ fn check_scheme<T: ServerUrl>(text: &str) -> Result<(), String> {
 impl<T: ServerUrl> UrlTemplate<T> {
     /// Returns the URL's text for saving in the fleet file. The text may contain secrets, and must
     /// not be displayed.
-    pub(crate) fn source(&self) -> &str {
+    pub fn source(&self) -> &str {
         self.template.source()
     }
 
     /// Returns the endpoint, or `None` if its URL needs an environment variable to be expanded.
-    pub(crate) fn literal(&self) -> Option<Endpoint<T>> {
+    pub fn literal(&self) -> Option<Endpoint<T>> {
         self.resolve(&|_| None).ok()
     }
 
@@ -134,19 +134,19 @@ impl<T: ServerUrl> UrlTemplate<T> {
     /// # Errors
     ///
     /// Fails if a variable is missing or makes the URL invalid. The message names the variable.
-    pub(crate) fn resolve(&self, environment: Environment<'_>) -> Result<Endpoint<T>, String> {
+    pub fn resolve(&self, environment: Environment<'_>) -> Result<Endpoint<T>, String> {
         let text = self.template.expand_url(environment)?;
         text.expose().trim().parse().map_err(|expected| self.describe_invalid(expected))
     }
 
     /// Adds the names of the URL's environment variables to `reason`, which explains why the
     /// expanded URL is invalid.
-    pub(crate) fn describe_invalid(&self, reason: String) -> String {
+    pub fn describe_invalid(&self, reason: String) -> String {
         format!("the URL from {}: {reason}", self.template.redacted())
     }
 
     /// Returns the scheme, host and port as they were written, with any variables unexpanded.
-    pub(crate) fn origin(&self) -> String {
+    pub fn origin(&self) -> String {
         let (url, _) = Credentials::take_from(self.source());
         let start = url.find("://").map_or(0, |at| at + "://".len());
         let end = url[start..].find(['/', '?', '#']).map_or(url.len(), |at| start + at);
@@ -158,7 +158,7 @@ impl<T: ServerUrl> UrlTemplate<T> {
 
     /// Hides the server's address in an error message if the address comes from an environment
     /// variable. The address is replaced with the unexpanded `${...}` text.
-    pub(crate) fn conceal(&self, message: &str, environment: Environment<'_>) -> String {
+    pub fn conceal(&self, message: &str, environment: Environment<'_>) -> String {
         let origin = self.origin();
         let Some(variables_at) = origin.find("${") else {
             return message.to_string();

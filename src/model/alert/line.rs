@@ -8,7 +8,7 @@ use crate::model::symptom::Grade;
 
 /// A problem that an alert about a [`Subject::Line`] reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum LineAlert {
+pub enum LineAlert {
     Degraded(Grade),
     /// The line was degraded, but that was over before it could be reported.
     DegradedEarlier,
@@ -60,14 +60,14 @@ impl LineAlert {
 
 impl Subject {
     /// Returns the grade of this subject's `condition`, if that is a degraded line.
-    pub(crate) fn grade(&self, condition: Condition) -> Option<Grade> {
+    pub fn grade(&self, condition: Condition) -> Option<Grade> {
         LineAlert::of(self, condition)?.grade()
     }
 }
 
 impl Change {
     /// Returns the grades of a line before and after the change.
-    pub(crate) fn grades(&self) -> (Option<Grade>, Option<Grade>) {
+    pub fn grades(&self) -> (Option<Grade>, Option<Grade>) {
         (self.subject.grade(self.was.condition), self.subject.grade(self.is.condition))
     }
 }

@@ -10,7 +10,7 @@ use crate::base::units::{HostPort, host_to_ascii};
 use crate::model::script::CertRule;
 
 /// Maximum number of recipients. Every server must accept this many (RFC 5321, section 4.5.3.1.8).
-pub(crate) const RECIPIENTS_MAX: usize = 100;
+pub const RECIPIENTS_MAX: usize = 100;
 /// Maximum length of an address (RFC 5321, section 4.5.3.1.3, less the angle brackets).
 const ADDRESS_BYTES_MAX: usize = 254;
 const DISPLAY_NAME_BYTES_MAX: usize = 200;
@@ -22,21 +22,21 @@ const IMPLICIT_TLS_PORT: u16 = 465;
 /// The settings of a receiver that gets its messages by e-mail.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MailSettings {
-    pub(crate) server: UrlTemplate<SmtpUrl>,
-    pub(crate) password: Option<Template>,
+    pub server: UrlTemplate<SmtpUrl>,
+    pub password: Option<Template>,
     /// The path of a private file that contains the password, as written in the configuration.
-    pub(crate) password_file: Option<String>,
-    pub(crate) from: Mailbox,
-    pub(crate) to: Vec<Mailbox>,
+    pub password_file: Option<String>,
+    pub from: Mailbox,
+    pub to: Vec<Mailbox>,
     /// How to verify the server's certificate. If `None`, a trusted certificate is required only if
     /// the connection uses a login or implicit TLS.
-    pub(crate) cert: Option<CertRule>,
+    pub cert: Option<CertRule>,
 }
 
 impl MailSettings {
     /// Checks that the login is either absent, or consists of a user name and exactly one password.
     /// `credentials` holds any user name and password from the server's URL.
-    pub(crate) fn check_login(&self, credentials: Option<&Credentials>) -> Result<(), String> {
+    pub fn check_login(&self, credentials: Option<&Credentials>) -> Result<(), String> {
         let has_user = credentials.is_some_and(|login| !login.user.expose().is_empty());
         let in_url = credentials.is_some_and(|login| !login.password.expose().is_empty());
         let sources = [in_url, self.password.is_some(), self.password_file.is_some()];
@@ -57,7 +57,7 @@ impl MailSettings {
     /// # Errors
     ///
     /// Fails if a variable is missing or has an unsuitable value.
-    pub(crate) fn resolve(
+    pub fn resolve(
         &self,
         environment: Environment<'_>,
     ) -> Result<(SmtpUrl, Option<Credentials>), String> {
@@ -75,15 +75,15 @@ impl MailSettings {
 
 /// An `smtp` or `smtps` URL without credentials.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct SmtpUrl {
+pub struct SmtpUrl {
     /// Whether the connection uses TLS from the start, instead of STARTTLS.
-    pub(crate) is_implicit_tls: bool,
-    pub(crate) address: HostPort,
+    pub is_implicit_tls: bool,
+    pub address: HostPort,
 }
 
 impl SmtpUrl {
     /// Returns whether the URL uses `smtp` with the default port of `smtps` (465), or vice versa.
-    pub(crate) fn has_port_of_other_scheme(&self) -> bool {
+    pub fn has_port_of_other_scheme(&self) -> bool {
         self.address.port == default_port(!self.is_implicit_tls)
     }
 }
@@ -128,16 +128,16 @@ impl ServerUrl for SmtpUrl {
 
 /// An e-mail address with an optional display name: `Operations <ops@example.org>`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Mailbox {
+pub struct Mailbox {
     /// The display name, which has no control characters. It is empty if there is none.
-    pub(crate) name: String,
+    pub name: String,
     /// The address. It is ASCII, and needs no quoting in an SMTP command or a header.
-    pub(crate) address: String,
+    pub address: String,
 }
 
 impl Mailbox {
     /// Returns the part of the address after the `@`.
-    pub(crate) fn domain(&self) -> &str {
+    pub fn domain(&self) -> &str {
         self.address.rsplit('@').next().unwrap_or_default()
     }
 }
@@ -187,7 +187,7 @@ impl fmt::Display for Mailbox {
 
 /// Returns whether a character may appear in an atom, which is an unquoted word in a mail header
 /// (RFC 5322, section 3.2.3).
-pub(crate) fn is_atom_char(char: char) -> bool {
+pub fn is_atom_char(char: char) -> bool {
     char.is_ascii_alphanumeric() || "!#$%&'*+-/=?^_`{|}~".contains(char)
 }
 
@@ -264,7 +264,7 @@ mod tests {
             (r#""smtp":"smtp://${USER}@h","password":"${WORD}""#, Some(("USER/#", "WORD/#"))),
         ] {
             let fleet = parse_fleet(fleet_with(keys).as_bytes(), KeyRule::Waived).unwrap();
-            let DeliveryMethod::Mail(mail) = &fleet.alerts[0].way else { panic!("{keys}") };
+            let DeliveryMethod::Mail(mail) = &fleet.alerts[0].method else { panic!("{keys}") };
             let (_, login) = mail.resolve(&environment).unwrap();
             let login = login.as_ref().map(|login| (login.user.expose(), login.password.expose()));
             assert_eq!(login, expected);

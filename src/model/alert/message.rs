@@ -66,7 +66,7 @@ impl Field for Subject {
 impl Notification {
     /// Returns the urgency of the worst event. A test has that of an outage, which is what people
     /// want to try out.
-    pub(crate) fn urgency(&self) -> Urgency {
+    pub fn urgency(&self) -> Urgency {
         let worst = self.events.iter().map(AlertEvent::urgency).max();
         if self.test { Urgency::Urgent } else { worst.unwrap_or(Urgency::Info) }
     }
@@ -85,7 +85,7 @@ impl Notification {
     }
 
     /// Returns the page that the message links to, which is that of its most important event.
-    pub(crate) fn url(&self) -> Option<&str> {
+    pub fn url(&self) -> Option<&str> {
         self.events.first()?.url.as_deref()
     }
 

@@ -11,11 +11,10 @@ use crate::base::json::object_fields;
 use crate::base::keyword::{expected_one_of, words};
 use crate::base::secret::{Environment, HeaderTemplate};
 use crate::base::units::HttpUrl;
-use crate::model::TargetAddress;
 use crate::model::maintenance::{Pattern, Span};
 use crate::model::symptom::Symptom;
 use crate::model::wording::{Closure, FailedPart, Problem};
-use crate::model::{FailureKind, Name, Wall};
+use crate::model::{FailureKind, Name, TargetAddress, Wall};
 
 mod condition;
 mod endpoint;
@@ -26,12 +25,12 @@ mod quiet;
 mod service;
 mod subject_line;
 
-pub(crate) use condition::Urgency;
+pub use condition::Urgency;
 pub use condition::{Condition, TimedCondition};
-pub(crate) use endpoint::{Endpoint, ProxyUrl, ServerUrl, UrlTemplate};
-pub(crate) use line::LineAlert;
-pub(crate) use mail::{MailSettings, Mailbox, RECIPIENTS_MAX, SmtpUrl, is_atom_char};
-pub(crate) use quiet::QuietHours;
+pub use endpoint::{Endpoint, ProxyUrl, ServerUrl, UrlTemplate};
+pub use line::LineAlert;
+pub use mail::{MailSettings, Mailbox, RECIPIENTS_MAX, SmtpUrl, is_atom_char};
+pub use quiet::QuietHours;
 
 /// The placeholder names that a webhook template may use. Those that describe an event refer to the
 /// first event in the message.
@@ -44,9 +43,9 @@ pub const PLACEHOLDERS: [&str; 14] = [
 const PAUSED: &str = "paused";
 
 /// The name in a [`Subject::Coverage`] for agents that the receiver may not see.
-pub(crate) const OTHER_AGENTS: &str = "others";
+pub const OTHER_AGENTS: &str = "others";
 /// The name in a [`Subject::Coverage`] for targets that no agent probes.
-pub(crate) const NO_AGENT: &str = "none";
+pub const NO_AGENT: &str = "none";
 
 const ALERTMANAGER_REPEAT: Duration = Duration::from_secs(300);
 const PAGERDUTY_EVENTS_MAX: usize = 20;
@@ -208,15 +207,15 @@ pub struct AlertRule {
     /// and is never empty.
     pub on: Vec<EventKind>,
     /// Whether the fleet file has `on`, even if with the default value.
-    pub(crate) is_on_given: bool,
+    pub is_on_given: bool,
     /// The targets that this receiver is notified about.
     pub targets: Vec<Pattern>,
-    pub way: DeliveryMethod,
+    pub method: DeliveryMethod,
     /// Whether the fleet file gives a webhook `"body": "json"`, although that is the default.
-    pub(crate) is_json_explicit: bool,
+    pub is_json_explicit: bool,
     /// Additional headers for a webhook's requests.
-    pub(crate) headers: Vec<HeaderTemplate>,
-    pub(crate) proxy: Option<UrlTemplate<ProxyUrl>>,
+    pub headers: Vec<HeaderTemplate>,
+    pub proxy: Option<UrlTemplate<ProxyUrl>>,
     pub timeout: Duration,
     /// How often to send a reminder while a problem persists.
     pub repeat: Option<Duration>,
@@ -224,23 +223,23 @@ pub struct AlertRule {
     /// message.
     pub group_wait: Duration,
     /// The daily period, in the fleet's zone, in which all messages except `alive` are held back.
-    pub(crate) quiet: Option<QuietHours>,
+    pub quiet: Option<QuietHours>,
 }
 
 /// The value of `on` for a receiver that doesn't set it.
-pub(crate) const DEFAULT_EVENTS: [EventKind; 5] =
+pub const DEFAULT_EVENTS: [EventKind; 5] =
     [EventKind::Down, EventKind::Up, EventKind::Slow, EventKind::Certificate, EventKind::Agent];
 
 impl AlertRule {
     /// Returns whether the receiver has no `on` of its own. It then also gets those `partly` events in
     /// which a site has lost a target.
-    pub(crate) fn has_default_events(&self) -> bool {
+    pub fn has_default_events(&self) -> bool {
         !self.is_on_given && self.on == DEFAULT_EVENTS
     }
 
     /// Checks that every environment variable in the rule is set and has a valid value.
-    pub(crate) fn check_environment(&self, environment: Environment<'_>) -> Result<(), String> {
-        match &self.way {
+    pub fn check_environment(&self, environment: Environment<'_>) -> Result<(), String> {
+        match &self.method {
             DeliveryMethod::Webhook { url, body } => {
                 let endpoint = url.resolve(environment)?;
                 body.check(&endpoint.url).map_err(|reason| url.describe_invalid(reason))?;
@@ -260,9 +259,8 @@ impl AlertRule {
     }
 
     /// Returns a warning if a webhook's URL or headers have a placeholder, which is sent as it is.
-    pub(crate) fn placeholder_warning(&self) -> Option<String> {
-        let is_in_url =
-            matches!(&self.way, DeliveryMethod::Webhook { url, .. } if url.source().contains("{{"));
+    pub fn placeholder_warning(&self) -> Option<String> {
+        let is_in_url = matches!(&self.method, DeliveryMethod::Webhook { url, .. } if url.source().contains("{{"));
         let is_in_header = self.headers.iter().any(|header| header.value.source().contains("{{"));
         let key = if is_in_url { "webhook" } else { is_in_header.then_some("headers")? };
         let remedy = "placeholders are only replaced in \"body\"";
@@ -270,8 +268,8 @@ impl AlertRule {
     }
 
     /// Returns the webhook's payload format, or `None` if the receiver is not a webhook.
-    pub fn form(&self) -> Option<&PayloadFormat> {
-        match &self.way {
+    pub fn format(&self) -> Option<&PayloadFormat> {
+        match &self.method {
             DeliveryMethod::Run(_) | DeliveryMethod::Mail(_) => None,
             DeliveryMethod::Webhook { body, .. } | DeliveryMethod::WebhookFile { body, .. } => {
                 Some(body)
@@ -286,19 +284,19 @@ impl AlertRule {
     /// clients to repeat them (see its "Alerts API" documentation). It deduplicates them, so users
     /// see each alert once.
     pub fn reminder(&self) -> Option<Duration> {
-        let is_alertmanager = self.form() == Some(&PayloadFormat::Alertmanager);
+        let is_alertmanager = self.format() == Some(&PayloadFormat::Alertmanager);
         if is_alertmanager { Some(ALERTMANAGER_REPEAT) } else { self.repeat }
     }
 
     /// Returns whether the service opens incidents that stay open until a recovery is sent.
     pub fn has_incidents(&self) -> bool {
-        matches!(self.form(), Some(PayloadFormat::PagerDuty | PayloadFormat::Alertmanager))
+        matches!(self.format(), Some(PayloadFormat::PagerDuty | PayloadFormat::Alertmanager))
     }
 
     /// Returns whether the receiver may keep track of messages by their IDs and order, so that one
     /// that is no longer true must still be delivered as it is.
-    pub(crate) fn tracks_messages(&self) -> bool {
-        self.has_incidents() || self.form() == Some(&PayloadFormat::Json)
+    pub fn tracks_messages(&self) -> bool {
+        self.has_incidents() || self.format() == Some(&PayloadFormat::Json)
     }
 
     /// Returns how long to keep resending a recovery message.
@@ -307,14 +305,14 @@ impl AlertRule {
     /// has notified. If the recovery were sent only once, those people might never be told about
     /// it.
     pub fn ends_repeated_for(&self) -> Duration {
-        let is_alertmanager = self.form() == Some(&PayloadFormat::Alertmanager);
+        let is_alertmanager = self.format() == Some(&PayloadFormat::Alertmanager);
         if is_alertmanager { ALERTMANAGER_REPEAT * 3 } else { Duration::ZERO }
     }
 
     /// Returns the maximum number of events per message. Only PagerDuty has a limit, because it
     /// needs one request per event, and a retry repeats all of the requests.
     pub fn events_max(&self) -> usize {
-        if self.form() == Some(&PayloadFormat::PagerDuty) {
+        if self.format() == Some(&PayloadFormat::PagerDuty) {
             PAGERDUTY_EVENTS_MAX
         } else {
             usize::MAX
@@ -368,7 +366,7 @@ impl Subject {
     }
 
     /// Returns the name, or words for people if that is only a placeholder.
-    pub(crate) fn plain_name(&self) -> &str {
+    pub fn plain_name(&self) -> &str {
         match (self, self.name().as_str()) {
             (Subject::Coverage(_), OTHER_AGENTS) => "another agent",
             (Subject::Coverage(_), NO_AGENT) => "the manager",
@@ -377,17 +375,17 @@ impl Subject {
     }
 
     /// Returns whether this is one of the subjects of a site: its agent, line or backup line.
-    pub(crate) fn is_site(&self) -> bool {
+    pub fn is_site(&self) -> bool {
         matches!(self, Subject::Agent(_) | Subject::Line(_) | Subject::Backup(_))
     }
 
     /// Returns whether the subject's name is that of a target.
-    pub(crate) fn names_target(&self) -> bool {
+    pub fn names_target(&self) -> bool {
         matches!(self, Subject::Target(_) | Subject::Certificate(_) | Subject::Locations(_))
     }
 
     /// Returns whether the subject's name is that of an agent.
-    pub(crate) fn names_agent(&self) -> bool {
+    pub fn names_agent(&self) -> bool {
         self.is_site() || matches!(self, Subject::Coverage(_))
     }
 
@@ -438,30 +436,30 @@ pub struct AlertEvent {
     /// Each agent's view of the target. Empty if the event is about an agent.
     pub agents: Vec<AgentView>,
     /// The title of the event's target or site, if it has one. It must be escaped for display.
-    pub(crate) title: Option<String>,
+    pub title: Option<String>,
     /// What the reader calls the sites at which the event's target is, or from which it can't be reached.
-    pub(crate) sites: Vec<String>,
+    pub sites: Vec<String>,
     /// Why the event closes an alert without a recovery, unless its subject was removed.
-    pub(crate) closure: Option<Closure>,
+    pub closure: Option<Closure>,
     /// Whether the event is urgent or a warning, if its condition suggests otherwise.
-    pub(crate) urgent: Option<bool>,
+    pub urgent: Option<bool>,
     /// What is wrong, if the condition can have several causes.
-    pub(crate) problem: Option<Problem>,
+    pub problem: Option<Problem>,
     /// What had failed, if the event ends an outage of a site.
-    pub(crate) cause: Option<FailedPart>,
+    pub cause: Option<FailedPart>,
     /// What is or was wrong with a degraded line.
-    pub(crate) symptoms: Vec<Symptom>,
+    pub symptoms: Vec<Symptom>,
     /// Whether the event only repeats a problem that the receiver knows.
-    pub(crate) is_reminder: bool,
+    pub is_reminder: bool,
     /// The page of the event's target or site, if the fleet has a `page.url`.
-    pub(crate) url: Option<String>,
+    pub url: Option<String>,
     /// The identity of the event's incident, if the receiver [has incidents](AlertRule::has_incidents).
-    pub(crate) labels: Option<Labels>,
+    pub labels: Option<Labels>,
 }
 
 /// What identifies an incident at PagerDuty or Alertmanager. It is fixed when the incident opens.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Labels {
+pub struct Labels {
     pub manager: Name,
     /// The name of the [`Subject`].
     pub name: Name,
@@ -479,7 +477,7 @@ object_fields!(Labels: manager, name, group, tags, serial, escalated or false, w
 
 impl Labels {
     /// Returns labels with nothing but the names.
-    pub(crate) fn plain(subject: &Subject, manager: &Name) -> Labels {
+    pub fn plain(subject: &Subject, manager: &Name) -> Labels {
         let name = subject.name().clone();
         let manager = manager.clone();
         Labels {
@@ -508,12 +506,12 @@ pub struct Notification {
     pub events: Vec<AlertEvent>,
     /// If set, the maximum number of events listed in the message's text and JSON. Any further
     /// events are only counted.
-    pub(crate) listed_max: Option<usize>,
+    pub listed_max: Option<usize>,
 }
 
 impl AlertEvent {
     /// Creates an event that has no details besides its description.
-    pub(crate) fn new(change: Change, text: String) -> AlertEvent {
+    pub fn new(change: Change, text: String) -> AlertEvent {
         AlertEvent {
             change,
             address: None,
@@ -534,14 +532,14 @@ impl AlertEvent {
     }
 
     /// Returns the name of the new state, as users see it.
-    pub(crate) fn state_name(&self) -> &'static str {
+    pub fn state_name(&self) -> &'static str {
         match self.closure {
             Some(Closure::Paused) => PAUSED,
             _ => self.is.condition.display_name(&self.subject),
         }
     }
 
-    pub(crate) fn urgency(&self) -> Urgency {
+    pub fn urgency(&self) -> Urgency {
         match self.urgent {
             Some(true) => Urgency::Urgent,
             Some(false) => Urgency::Warning,
@@ -549,7 +547,7 @@ impl AlertEvent {
         }
     }
 
-    pub(crate) fn set_urgency(&mut self, urgency: Urgency) {
+    pub fn set_urgency(&mut self, urgency: Urgency) {
         // Scripts rely on `"urgent": false` to tell these two from an outage.
         let is_ambiguous = matches!(self.is.condition, Condition::Trouble | Condition::Flapping);
         self.urgent =
@@ -580,12 +578,12 @@ impl Change {
 
     /// Creates the event for a problem of a site that ended before it could be reported. `Down`
     /// marks it as such, because a site never has that condition otherwise.
-    pub(crate) fn past_period(subject: Subject, span: Span) -> Change {
+    pub fn past_period(subject: Subject, span: Span) -> Change {
         Change::new(subject, Condition::Down.since(span.from), Condition::Fine.since(span.until))
     }
 
     /// Returns the period for which the previous condition lasted.
-    pub(crate) fn previous_span(&self) -> Span {
+    pub fn previous_span(&self) -> Span {
         Span { from: self.was.since, until: self.is.since }
     }
 
@@ -600,7 +598,7 @@ impl Change {
 
     /// Returns how long the previous condition lasted, minus any time that was not measured or is
     /// excluded from reports.
-    pub(crate) fn counted(&self) -> Duration {
+    pub fn counted(&self) -> Duration {
         let elapsed = self.is.since.since(self.was.since);
         elapsed.saturating_sub(Duration::from_millis(self.uncounted_ms))
     }

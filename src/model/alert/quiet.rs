@@ -10,11 +10,11 @@ use crate::model::maintenance::Weekly;
 /// A daily period such as `22:00-07:00`. Its times follow the same rules as those of a weekly
 /// maintenance window, at midnight and when the clocks change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct QuietHours(Weekly);
+pub struct QuietHours(Weekly);
 
 impl QuietHours {
     /// Returns the end of the quiet period that contains `at`, or `None` if `at` is outside one.
-    pub(crate) fn end_after(&self, at: Wall, zone: &Zone) -> Option<Wall> {
+    pub fn end_after(&self, at: Wall, zone: &Zone) -> Option<Wall> {
         let span = self.0.next(at, Some(zone))?;
         span.contains(at).then_some(span.until)
     }

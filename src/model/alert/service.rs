@@ -30,11 +30,11 @@ const DOMAINS: [(&str, &str); 8] = [
 const FIRST_LABELS: [&str; 2] = ["ntfy", "gotify"];
 
 impl PayloadFormat {
-    pub(crate) const GOTIFY: &str = "gotify";
-    pub(crate) const PUSHOVER: &str = "pushover";
+    pub const GOTIFY: &str = "gotify";
+    pub const PUSHOVER: &str = "pushover";
 
     /// Returns the format of the service at `url`, if the host leaves no doubt about it.
-    pub(crate) fn of_service(url: &HttpUrl) -> Option<PayloadFormat> {
+    pub fn of_service(url: &HttpUrl) -> Option<PayloadFormat> {
         let host = url.address.host.to_string().to_ascii_lowercase();
         let dotted = format!(".{}", host.trim_end_matches('.'));
         let service = match DOMAINS.iter().find(|(domain, _)| dotted.ends_with(domain)) {
@@ -46,7 +46,7 @@ impl PayloadFormat {
     }
 
     /// Returns the names of all built-in formats.
-    pub(crate) fn names() -> Vec<&'static str> {
+    pub fn names() -> Vec<&'static str> {
         FORMS.iter().map(|(name, _)| *name).chain(ADDED_FORMS).collect()
     }
 
@@ -59,12 +59,12 @@ impl PayloadFormat {
     }
 
     /// Returns the name of a built-in format, or `None` for a template.
-    pub(crate) fn name(&self) -> Option<String> {
+    pub fn name(&self) -> Option<String> {
         self.template().is_none().then(|| self.to_string())
     }
 
     /// Returns the text of a template, or `None` for a built-in format.
-    pub(crate) fn template(&self) -> Option<&str> {
+    pub fn template(&self) -> Option<&str> {
         match self {
             PayloadFormat::Template(text) if !ADDED_FORMS.contains(&text.as_str()) => Some(text),
             _ => None,
@@ -72,7 +72,7 @@ impl PayloadFormat {
     }
 
     /// Returns the text of a template that a user wrote, and that may therefore contain a secret.
-    pub(crate) fn custom_template(&self) -> Option<&str> {
+    pub fn custom_template(&self) -> Option<&str> {
         self.template().filter(|text| !GENERATED_TEMPLATES.contains(text))
     }
 }

@@ -112,7 +112,7 @@ impl AlertEvent {
     }
 
     /// If the event is a reminder, says that its problem still lasts at `now`, and for how long.
-    pub(crate) fn describe_reminder(&self, now: Wall) -> Option<String> {
+    pub fn describe_reminder(&self, now: Wall) -> Option<String> {
         let state = match self.is.condition {
             Condition::Down | Condition::UplinkDown => "down",
             Condition::Away => "no contact",

@@ -6,23 +6,23 @@ use crate::base::json::{self, Kind, Value, quote};
 
 /// A field of a JSON response body, and the value that an HTTP check expects it to have.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct JsonField {
+pub struct JsonField {
     /// Object keys and list indices, separated by dots.
-    pub(crate) path: String,
+    pub path: String,
     /// The expected value, as valid JSON.
-    pub(crate) expected: String,
+    pub expected: String,
 }
 
 impl JsonField {
     /// Returns whether `found` has the expected type and value.
-    pub(crate) fn accepts(&self, found: Value<'_>) -> bool {
+    pub fn accepts(&self, found: Value<'_>) -> bool {
         json::parse(self.expected.as_bytes()).is_ok_and(|expected| is_equal(expected, found))
     }
 }
 
 /// Returns the field at a dotted path, or `None` if it is missing. Keys may contain dots themselves,
 /// so the longest key that exists is used.
-pub(crate) fn find_field<'a>(value: Value<'a>, path: &str) -> Option<Value<'a>> {
+pub fn find_field<'a>(value: Value<'a>, path: &str) -> Option<Value<'a>> {
     if let Some(found) = child(value, path) {
         return Some(found);
     }
@@ -124,7 +124,7 @@ impl PartialOrd for Decimal {
 }
 
 /// Serializes a value on one line.
-pub(crate) fn compact_json(value: Value<'_>) -> String {
+pub fn compact_json(value: Value<'_>) -> String {
     let mut parts = Vec::new();
     match value.kind() {
         Kind::Null => "null".to_string(),

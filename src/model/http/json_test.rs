@@ -7,16 +7,16 @@ use crate::base::json::{self, Kind, Value};
 
 /// The tests that one field of a JSON response body must pass.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct JsonTests {
+pub struct JsonTests {
     /// Object keys and list indices, separated by dots.
-    pub(crate) path: String,
+    pub path: String,
     /// At least one test, and at most one of each kind.
-    pub(crate) tests: Vec<JsonTest>,
+    pub tests: Vec<JsonTest>,
 }
 
 /// One test of a field. Operands of the type `String` are valid JSON.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum JsonTest {
+pub enum JsonTest {
     Exists(bool),
     Not(String),
     /// The field is a number, and at least this one.
@@ -31,7 +31,7 @@ pub(crate) enum JsonTest {
 
 impl JsonTest {
     /// Returns the test with this name, or a message about what is wrong with the name or operand.
-    pub(crate) fn new(name: &str, operand: Value<'_>) -> Result<JsonTest, &'static str> {
+    pub fn new(name: &str, operand: Value<'_>) -> Result<JsonTest, &'static str> {
         let text = super::compact_json(operand);
         match (name, operand.kind()) {
             ("exists", Kind::Bool(exists)) => Ok(JsonTest::Exists(exists)),
@@ -49,7 +49,7 @@ impl JsonTest {
     }
 
     /// Returns the test's name and its operand as JSON, from which [`JsonTest::new`] restores it.
-    pub(crate) fn parts(&self) -> (&'static str, String) {
+    pub fn parts(&self) -> (&'static str, String) {
         match self {
             JsonTest::Exists(exists) => ("exists", exists.to_string()),
             JsonTest::Not(value) => ("not", value.clone()),
@@ -61,7 +61,7 @@ impl JsonTest {
     }
 
     /// Returns whether a field passes. `None` stands for a missing field.
-    pub(crate) fn accepts(&self, found: Option<Value<'_>>) -> bool {
+    pub fn accepts(&self, found: Option<Value<'_>>) -> bool {
         let Some(found) = found else { return *self == JsonTest::Exists(false) };
         match (self, found.kind()) {
             (JsonTest::Exists(exists), _) => *exists,
@@ -104,7 +104,7 @@ impl fmt::Display for JsonTest {
 
 impl JsonTests {
     /// Explains why no field can pass all the tests, if that is evident.
-    pub(crate) fn contradiction(&self) -> Option<&'static str> {
+    pub fn contradiction(&self) -> Option<&'static str> {
         if self.tests.len() > 1 && self.tests.contains(&JsonTest::Exists(false)) {
             return Some("a missing field fails every other test; use \"exists\": false alone");
         }

@@ -12,8 +12,8 @@ mod secrets;
 use std::fmt;
 use std::str::FromStr;
 
-pub(crate) use json_field::{JsonField, compact_json, find_field};
-pub(crate) use json_test::{JsonTest, JsonTests};
+pub use json_field::{JsonField, compact_json, find_field};
+pub use json_test::{JsonTest, JsonTests};
 
 use crate::base::keyword::words;
 use crate::base::secret::{HeaderTemplate, Secret, SecretHeader, Template};
@@ -45,17 +45,16 @@ pub enum StatusPattern {
 
 impl StatusPattern {
     /// The statuses that are accepted if a check lists none.
-    pub(crate) const DEFAULT: [StatusPattern; 2] =
-        [StatusPattern::Class(2), StatusPattern::Class(3)];
+    pub const DEFAULT: [StatusPattern; 2] = [StatusPattern::Class(2), StatusPattern::Class(3)];
 
-    pub(crate) fn matches(self, status: u16) -> bool {
+    pub fn matches(self, status: u16) -> bool {
         match self {
             StatusPattern::Code(code) => status == code,
             StatusPattern::Class(class) => status / 100 == class,
         }
     }
 
-    pub(crate) fn is_redirect(self) -> bool {
+    pub fn is_redirect(self) -> bool {
         matches!(self, StatusPattern::Code(300..=399) | StatusPattern::Class(3))
     }
 }
@@ -87,21 +86,21 @@ impl fmt::Display for StatusPattern {
 /// send/expect script can't express.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct HttpOptions {
-    pub(crate) method: Option<String>,
-    pub(crate) headers: Vec<HeaderTemplate>,
-    pub(crate) request_body: Option<Secret>,
+    pub method: Option<String>,
+    pub headers: Vec<HeaderTemplate>,
+    pub request_body: Option<Secret>,
     /// The password for Basic authentication. The user name comes from the `user` field of the HTTP
     /// preset.
-    pub(crate) password: Option<Template>,
-    pub(crate) body_absent: Option<String>,
-    pub(crate) json: Vec<JsonField>,
-    pub(crate) json_tests: Vec<JsonTests>,
-    pub(crate) redirects: Redirects,
+    pub password: Option<Template>,
+    pub body_absent: Option<String>,
+    pub json: Vec<JsonField>,
+    pub json_tests: Vec<JsonTests>,
+    pub redirects: Redirects,
 }
 
 /// Returns whether a header contains a credential. A target with such a header is assigned only to
 /// its explicitly listed agents, or to the built-in agent if it lists none.
-pub(crate) fn is_credential(header: &HeaderTemplate) -> bool {
+pub fn is_credential(header: &HeaderTemplate) -> bool {
     header.value.has_variables()
         || CREDENTIAL_HEADERS.iter().any(|name| header.name.eq_ignore_ascii_case(name))
 }
@@ -111,28 +110,28 @@ pub(crate) fn is_credential(header: &HeaderTemplate) -> bool {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpCheck {
     /// The web site's host name, if it differs from the host in the target's address.
-    pub(crate) server_name: Option<String>,
-    pub(crate) method: String,
+    pub server_name: Option<String>,
+    pub method: String,
     /// The path and query.
-    pub(crate) path: String,
+    pub path: String,
     /// The custom headers, including the one for Basic authentication.
-    pub(crate) headers: Vec<SecretHeader>,
-    pub(crate) request_body: Option<Secret>,
+    pub headers: Vec<SecretHeader>,
+    pub request_body: Option<Secret>,
     /// Whether any part of the request is a credential.
-    pub(crate) has_credentials: bool,
+    pub has_credentials: bool,
     /// The text from the manager's environment that the agent couldn't otherwise know to be secret:
     /// values in the path or the body, and those of headers such as `User-Agent`.
-    pub(crate) secrets: Vec<Secret>,
+    pub secrets: Vec<Secret>,
     /// The accepted statuses, or empty for [`StatusPattern::DEFAULT`].
-    pub(crate) status: Vec<StatusPattern>,
-    pub(crate) body: Option<String>,
-    pub(crate) body_absent: Option<String>,
-    pub(crate) json: Vec<JsonField>,
-    pub(crate) json_tests: Vec<JsonTests>,
-    pub(crate) redirects: Redirects,
+    pub status: Vec<StatusPattern>,
+    pub body: Option<String>,
+    pub body_absent: Option<String>,
+    pub json: Vec<JsonField>,
+    pub json_tests: Vec<JsonTests>,
+    pub redirects: Redirects,
     /// The reason that the check can't run, such as a missing variable. Every probe reports it
     /// without connecting.
-    pub(crate) disabled: Option<String>,
+    pub disabled: Option<String>,
 }
 
 impl Default for HttpCheck {
@@ -158,16 +157,16 @@ impl Default for HttpCheck {
 
 impl HttpCheck {
     /// Returns whether the check examines the body of the response.
-    pub(crate) fn needs_body(&self) -> bool {
+    pub fn needs_body(&self) -> bool {
         self.body.is_some() || self.body_absent.is_some() || self.needs_json()
     }
 
-    pub(crate) fn needs_json(&self) -> bool {
+    pub fn needs_json(&self) -> bool {
         !self.json.is_empty() || !self.json_tests.is_empty()
     }
 
     /// Returns whether the check follows any redirects. It doesn't if it expects only redirects.
-    pub(crate) fn follows_redirects(&self) -> bool {
+    pub fn follows_redirects(&self) -> bool {
         let expects_redirects = self.status.contains(&StatusPattern::Class(3))
             || (!self.status.is_empty() && self.status.iter().all(|status| status.is_redirect()));
         self.redirects != Redirects::None && !expects_redirects
@@ -176,12 +175,12 @@ impl HttpCheck {
     /// Returns whether the check succeeds only if it reaches the final page after all redirects. A
     /// non-strict check also accepts a redirect to a login page, or to a location that the agent
     /// can't reach.
-    pub(crate) fn is_strict(&self) -> bool {
+    pub fn is_strict(&self) -> bool {
         !self.status.is_empty() || self.needs_body() || self.has_credentials
     }
 
     /// Returns the value of a custom header.
-    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+    pub fn header(&self, name: &str) -> Option<&str> {
         let header = self.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
         Some(header.value.expose())
     }

@@ -5,7 +5,7 @@ use crate::base::secret::{RequestPart, SecretHeader, is_plain_header, redactor_f
 
 impl HttpCheck {
     /// Returns whether a header's value is secret, so that only the target's own server may get it.
-    pub(crate) fn is_secret_header(&self, header: &SecretHeader) -> bool {
+    pub fn is_secret_header(&self, header: &SecretHeader) -> bool {
         if !is_plain_header(&header.name) || self.secrets.contains(&header.value) {
             return true;
         }
@@ -17,7 +17,7 @@ impl HttpCheck {
     }
 
     /// Removes this check's secrets from text that a server sent. Call it before truncating.
-    pub(crate) fn redact(&self, text: &str) -> String {
+    pub fn redact(&self, text: &str) -> String {
         let mut parts = vec![RequestPart::Path(&self.path)];
         parts.extend(self.request_body.as_ref().map(|body| RequestPart::Body(body.expose())));
         parts.extend(self.secrets.iter().map(|secret| RequestPart::Variable(secret.expose())));

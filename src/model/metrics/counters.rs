@@ -16,7 +16,7 @@ const BOUNDS_US: [u64; 14] = [
 pub const PHASES: [&str; 6] = ["resolve", "connect", "tls", "first_byte", "match", "close"];
 
 /// The header of the metric for a certificate's expiry, under the name that blackbox_exporter uses.
-pub(crate) const CERT_EXPIRY_HEADER: &str = "probe_ssl_earliest_cert_expiry gauge Earliest expiry of the server's certificate or one that it depends on, in Unix time.";
+pub const CERT_EXPIRY_HEADER: &str = "probe_ssl_earliest_cert_expiry gauge Earliest expiry of the server's certificate or one that it depends on, in Unix time.";
 
 /// The counters for one agent's probes of one target. There may be 100,000 of these, so the struct
 /// must stay small.

@@ -9,8 +9,8 @@ mod counters;
 
 use std::fmt::Write;
 
-pub(crate) use counters::CERT_EXPIRY_HEADER;
-pub use counters::{LabelledTally, PHASES, Tally, tls_metrics, write_rows};
+pub use counters::CERT_EXPIRY_HEADER;
+pub use counters::{PHASES, Tally, tls_metrics, write_rows};
 
 /// The `Content-Type` of the text format.
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";

@@ -7,8 +7,8 @@
 
 mod digits;
 mod fast_parse;
-mod limits;
-mod summary;
+pub(crate) mod limits;
+pub(crate) mod summary;
 
 use std::borrow::Cow;
 
@@ -31,14 +31,14 @@ use crate::model::{
     TEXT_LEN_MAX, Tls, Wall, millis,
 };
 
-pub use limits::*;
-pub use summary::{ReconstructedResults, TargetSummary};
+pub(crate) use limits::*;
+pub(crate) use summary::{ReconstructedResults, TargetSummary};
 
 /// Maximum length in bytes of a record, a protocol message or a segment's header line, including
 /// the newline.
-pub const LINE_BYTES_MAX: usize = 64 * 1024;
+pub(crate) const LINE_BYTES_MAX: usize = 64 * 1024;
 /// A probe's start delay is recorded only if it is at least this many microseconds.
-pub const LATE_US_MIN: u64 = 100_000;
+pub(crate) const LATE_US_MIN: u64 = 100_000;
 
 /// Length of the checksum suffix, such as `"c":"9a0c44e1"}`.
 const CHECKSUM_LEN: usize = 15;
@@ -159,7 +159,7 @@ words! {
 
 impl Record {
     /// Returns the range of sequence numbers that this record covers.
-    pub fn span(&self) -> SeqSpan {
+    pub(crate) fn span(&self) -> SeqSpan {
         let first = self.body.first().unwrap_or(self.seq);
         SeqSpan { first, seq: self.seq }
     }
@@ -194,7 +194,7 @@ impl Record {
 
     /// Returns whether the record is about a selected target or about the agent as a whole. For a
     /// summary record, also removes the statistics of unselected targets.
-    pub fn retain_targets(&mut self, is_selected: impl Fn(&Name) -> bool) -> bool {
+    pub(crate) fn retain_targets(&mut self, is_selected: impl Fn(&Name) -> bool) -> bool {
         match &mut self.body {
             Body::Result(sample) => is_selected(&sample.target),
             Body::Began { target, .. }
@@ -229,7 +229,7 @@ impl Body {
     }
 
     /// If this is a gap or a summary, returns why the original records were removed.
-    pub fn gap_reason(&self) -> Option<GapReason> {
+    pub(crate) fn gap_reason(&self) -> Option<GapReason> {
         match self {
             Body::Gap { why, .. } => Some(*why),
             Body::Summary { .. } => Some(GapReason::Summarised),
@@ -301,7 +301,7 @@ fn write_result(o: &mut Object<'_>, sample: &Sample) {
 }
 
 /// Returns the JSON key and the duration in microseconds of each probe phase.
-pub fn phase_keys(phases: &Phases) -> [(&'static str, Option<u64>); 6] {
+pub(crate) fn phase_keys(phases: &Phases) -> [(&'static str, Option<u64>); 6] {
     [
         ("dns_us", phases.dns),
         ("connect_us", phases.connect),
@@ -323,7 +323,7 @@ pub fn add_checksum(out: &mut String, start: usize) {
 }
 
 /// Verifies a line's checksum without parsing the line.
-pub fn verify(line: &[u8]) -> Result<(), Damage> {
+pub(crate) fn verify(line: &[u8]) -> Result<(), Damage> {
     let line = line.strip_suffix(b"\n").unwrap_or(line);
     let (body, end) = line.split_at(line.len().saturating_sub(CHECKSUM_LEN));
     let sum = end.strip_prefix(b"\"c\":\"").and_then(|rest| rest.strip_suffix(b"\"}"));
@@ -352,7 +352,7 @@ pub fn span(line: &[u8]) -> Result<SeqSpan, Damage> {
 
 /// Returns the checksum of `line` if the line is the original record with sequence number `seq`.
 /// Returns `None` for any other record, including a gap or summary that replaced the original.
-pub fn checksum_of(line: &[u8], seq: u64) -> Option<String> {
+pub(crate) fn checksum_of(line: &[u8], seq: u64) -> Option<String> {
     if span(line).ok()? != (SeqSpan { first: seq, seq }) {
         return None;
     }
@@ -361,7 +361,7 @@ pub fn checksum_of(line: &[u8], seq: u64) -> Option<String> {
 }
 
 /// Extracts the checksum from a verified line.
-pub fn extract_checksum(line: &[u8]) -> String {
+pub(crate) fn extract_checksum(line: &[u8]) -> String {
     String::from_utf8_lossy(&line[line.len() - CHECKSUM_LEN + 5..line.len() - 2]).into_owned()
 }
 

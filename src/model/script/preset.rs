@@ -20,12 +20,12 @@ pub const NAMES: [&str; 10] =
 const NEGATIVE_REPLIES: &[&str] = &["4", "5"];
 
 /// PostgreSQL's SSLRequest and GSSENCRequest (protocol 3.0, "Message Formats").
-pub(crate) const POSTGRES_SSL_REQUEST: &[u8] = b"\0\0\0\x08\x04\xd2\x16\x2f";
-pub(crate) const POSTGRES_GSS_REQUEST: &[u8] = b"\0\0\0\x08\x04\xd2\x16\x30";
+pub const POSTGRES_SSL_REQUEST: &[u8] = b"\0\0\0\x08\x04\xd2\x16\x2f";
+pub const POSTGRES_GSS_REQUEST: &[u8] = b"\0\0\0\x08\x04\xd2\x16\x30";
 /// Protocol version 3.0, as encoded after the length field of a StartupMessage.
-pub(crate) const POSTGRES_VERSION: &[u8] = b"\0\x03\0\0";
+pub const POSTGRES_VERSION: &[u8] = b"\0\x03\0\0";
 /// The header of PostgreSQL's ReadyForQuery message.
-pub(crate) const POSTGRES_READY: &[u8] = b"Z\0\0\0\x05";
+pub const POSTGRES_READY: &[u8] = b"Z\0\0\0\x05";
 
 /// What follows the user name in the login of the `postgres` and `mysql` presets.
 const POSTGRES_LOGIN_END: &str = "\0database\0postgres\0application_name\0tcpmon\0\0";
@@ -72,12 +72,12 @@ impl Preset {
     }
 
     /// Returns the HTTP method, whose default depends on whether there is a request body.
-    pub(crate) fn method(&self) -> &str {
+    pub fn method(&self) -> &str {
         let default = if self.http.request_body.is_some() { "POST" } else { "GET" };
         self.http.method.as_deref().unwrap_or(default)
     }
 
-    pub(crate) fn accepted_statuses(&self) -> &[StatusPattern] {
+    pub fn accepted_statuses(&self) -> &[StatusPattern] {
         if self.status.is_empty() { &StatusPattern::DEFAULT } else { &self.status }
     }
 
@@ -111,7 +111,7 @@ impl Preset {
 
 /// Returns whether `bytes` is what a preset other than HTTP sends, and so has no secret. Agents get
 /// presets as plain steps, and can't otherwise tell them from hand-written ones.
-pub(crate) fn is_preset_data(bytes: &[u8]) -> bool {
+pub fn is_preset_data(bytes: &[u8]) -> bool {
     if bytes.ends_with(POSTGRES_LOGIN_END.as_bytes()) || bytes.ends_with(MYSQL_LOGIN_END) {
         return true;
     }

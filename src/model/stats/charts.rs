@@ -264,7 +264,7 @@ impl ResultAccumulator for Charts {
 }
 
 impl Charts {
-    pub(crate) fn add_probes(&mut self, at: Wall, now: Wall, Probes { probes, lost }: Probes) {
+    pub fn add_probes(&mut self, at: Wall, now: Wall, Probes { probes, lost }: Probes) {
         for (bars, series) in [(&mut self.hours, Series::Hours), (&mut self.days, Series::Days)] {
             // Skip results that are too old for this chart. In a long history, that is most of
             // them.
@@ -276,7 +276,7 @@ impl Charts {
         }
     }
 
-    pub(crate) fn add_latency(&mut self, at: Wall, now: Wall, us: u64) {
+    pub fn add_latency(&mut self, at: Wall, now: Wall, us: u64) {
         for (latencies, series) in self.latencies.iter_mut().zip(Series::CHARTS) {
             if series.covers(at, now) {
                 latencies.add(series, at, us);

@@ -10,7 +10,7 @@ use crate::model::Wall;
 
 pub mod charts;
 mod spans;
-pub(crate) mod year;
+pub mod year;
 
 pub use spans::Spans;
 
@@ -53,11 +53,7 @@ pub fn bucket_midpoint(bucket: u16) -> u64 {
 impl Histogram {
     /// Creates a histogram from the counts of the buckets from `first` on. Each of the two extremes is used
     /// if it fits the outermost bucket on its side.
-    pub(crate) fn from_buckets(
-        first: u16,
-        counts: &[u64],
-        (min_us, max_us): (u64, u64),
-    ) -> Histogram {
+    pub fn from_buckets(first: u16, counts: &[u64], (min_us, max_us): (u64, u64)) -> Histogram {
         let Some(start) = counts.iter().position(|count| *count > 0) else {
             return Histogram::default();
         };
@@ -77,12 +73,12 @@ impl Histogram {
     }
 
     /// Returns the number of the lowest bucket in use, and the counts from there on.
-    pub(crate) fn buckets(&self) -> (u16, &[u64]) {
+    pub fn buckets(&self) -> (u16, &[u64]) {
         (self.first, &self.buckets)
     }
 
     /// Returns the minimum and the maximum in microseconds.
-    pub(crate) fn extremes(&self) -> (u64, u64) {
+    pub fn extremes(&self) -> (u64, u64) {
         (self.min_us, self.max_us)
     }
 

@@ -24,7 +24,7 @@ impl Spans {
     }
 
     /// Adds `span`, which must not be empty, to the set.
-    pub(crate) fn insert(&mut self, span: Span) {
+    pub fn insert(&mut self, span: Span) {
         let first = self.0.partition_point(|known| known.until < span.from);
         let end = self.0.partition_point(|known| known.from <= span.until);
         let joined = self.0[first..end].iter().fold(span, |joined, known| Span {
@@ -45,36 +45,36 @@ impl Spans {
         within.map(|span| span.until.0 - span.from.0).sum()
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Iterates over the spans, oldest first.
-    pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = Span> + '_ {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = Span> + '_ {
         self.0.iter().copied()
     }
 
-    pub(crate) fn total_ms(&self) -> u64 {
+    pub fn total_ms(&self) -> u64 {
         self.iter().map(|span| span.until.0 - span.from.0).sum()
     }
 
     /// Returns whether all of `span` is in the set.
-    pub(crate) fn covers(&self, span: Span) -> bool {
+    pub fn covers(&self, span: Span) -> bool {
         let first = self.after(span.from).first();
         first.is_some_and(|first| first.from <= span.from && span.until <= first.until)
     }
 
     /// Iterates over the parts of the set that lie within `span`.
-    pub(crate) fn within(&self, span: Span) -> impl Iterator<Item = Span> + '_ {
+    pub fn within(&self, span: Span) -> impl Iterator<Item = Span> + '_ {
         self.after(span.from).iter().map_while(move |known| known.overlap(span))
     }
 
-    pub(crate) fn intersection(&self, other: &Spans) -> Spans {
+    pub fn intersection(&self, other: &Spans) -> Spans {
         Spans(self.iter().flat_map(|span| other.within(span)).collect())
     }
 
     /// Returns the parts of this set that are not in `other`.
-    pub(crate) fn without(self, other: &Spans) -> Spans {
+    pub fn without(self, other: &Spans) -> Spans {
         if other.is_empty() {
             return self;
         }
@@ -85,7 +85,7 @@ impl Spans {
     }
 
     /// Returns all time that is not in this set.
-    pub(crate) fn complement(&self) -> Spans {
+    pub fn complement(&self) -> Spans {
         Spans(vec![Span::ALL]).without(self)
     }
 

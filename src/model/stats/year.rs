@@ -6,18 +6,18 @@ use crate::model::Wall;
 
 const DAY_MS: u64 = Series::Days.size().0;
 /// The number of days in the chart, including today.
-pub(crate) const DAYS: usize = 366;
+pub const DAYS: usize = 366;
 /// See [`Series::size`].
-pub(crate) const CHART: (u64, usize) = (DAY_MS, DAYS);
+pub const CHART: (u64, usize) = (DAY_MS, DAYS);
 
 /// Returns the start of the chart that ends at `now`.
-pub(crate) fn begins(now: Wall) -> Wall {
+pub fn begins(now: Wall) -> Wall {
     Wall((now.0 / DAY_MS + 1).saturating_sub(DAYS as u64) * DAY_MS)
 }
 
 /// The median latency of one agent's probes of one target on each day.
 #[derive(Default)]
-pub(crate) struct DailyMedians {
+pub struct DailyMedians {
     /// The day that was added to last, counted from the Unix epoch, and its latencies.
     day: u32,
     latencies: Histogram,

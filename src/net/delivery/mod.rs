@@ -29,25 +29,25 @@ use crate::net::http::{DeliveryError, Dialer};
 use crate::net::resolve::Resolver;
 use crate::sys::{environment, files};
 
-pub(crate) use command::run as run_program;
-pub(crate) use route::Route;
-pub(crate) use webhook::Webhook;
+pub use command::run as run_program;
+pub use route::Route;
+pub use webhook::Webhook;
 
 /// A notification to deliver, with the extra details that are needed to send it by e-mail.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attempt {
-    pub(crate) message: Notification,
+    pub message: Notification,
     /// The IDs of the earlier messages that this message replies to.
-    pub(crate) replies_to: Vec<String>,
+    pub replies_to: Vec<String>,
     /// The addresses that still need the message, or `None` for all recipients.
-    pub(crate) only_to: Option<Vec<String>>,
+    pub only_to: Option<Vec<String>>,
 }
 
 object_fields!(Attempt: message, replies_to, only_to);
 
 impl Attempt {
     /// Returns whether this attempt includes the recipient with this address.
-    pub(crate) fn is_addressed_to(&self, address: &str) -> bool {
+    pub fn is_addressed_to(&self, address: &str) -> bool {
         self.only_to.as_ref().is_none_or(|addresses| addresses.iter().any(|to| to == address))
     }
 }
@@ -63,18 +63,18 @@ impl From<Notification> for Attempt {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Receipt {
     /// The recipients that the mail server refused. At least one other recipient was accepted.
-    pub(crate) refused: Vec<RefusedRecipient>,
+    pub refused: Vec<RefusedRecipient>,
     /// A warning if the connection to the mail server was not secure.
-    pub(crate) warning: Option<&'static str>,
+    pub warning: Option<&'static str>,
 }
 
 /// An e-mail recipient that the mail server rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct RefusedRecipient {
-    pub(crate) address: String,
+pub struct RefusedRecipient {
+    pub address: String,
     /// The server's reply, which is safe to display.
-    pub(crate) reason: String,
-    pub(crate) is_temporary: bool,
+    pub reason: String,
+    pub is_temporary: bool,
 }
 
 object_fields!(RefusedRecipient: address, reason, is_temporary);
@@ -96,17 +96,7 @@ impl fmt::Display for RefusedRecipient {
 /// # Errors
 ///
 /// Fails with a printable reason if the message may not have arrived.
-pub fn deliver(
-    resolver: &Resolver,
-    rule: &AlertRule,
-    attempt: &Attempt,
-    dir: &Path,
-) -> Result<Receipt, DeliveryError> {
-    deliver_with(&Dialer::new(resolver), rule, attempt, dir)
-}
-
-/// Like [`deliver`], but connects with `dialer`.
-pub(crate) fn deliver_with<'a>(
+pub fn deliver<'a>(
     dialer: &'a Dialer<'a>,
     rule: &'a AlertRule,
     attempt: &Attempt,
@@ -117,7 +107,7 @@ pub(crate) fn deliver_with<'a>(
 
 /// The last known address of the first server on the way to a receiver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct KnownServer {
+pub struct KnownServer {
     /// The checksum of its name, which may be a secret.
     name: u64,
     ip: IpAddr,
@@ -129,7 +119,7 @@ object_fields!(KnownServer: name, ip);
 /// be delivered. Until a lookup is answered, the address that was `known` before a restart is used.
 ///
 /// Returns a new address to remember, if the known one is not among those in the cache.
-pub(crate) fn prefetch_server(
+pub fn prefetch_server(
     resolver: &Resolver,
     rule: &AlertRule,
     dir: &Path,
@@ -164,7 +154,7 @@ impl Delivery<'_> {
             self.dialer.resolver.refresh(&server);
         }
         let message = &attempt.message;
-        match &self.rule.way {
+        match &self.rule.method {
             DeliveryMethod::Run(argv) => command::run(argv, message, self.rule.timeout, self.dir)?,
             DeliveryMethod::Webhook { url, body } => {
                 let endpoint = url.resolve(self.environment).map_err(Error::new)?;
@@ -194,7 +184,7 @@ impl Delivery<'_> {
         if let Some(proxy) = &self.rule.proxy {
             return Some(proxy.resolve(self.environment).ok()?.url.address().clone());
         }
-        Some(match &self.rule.way {
+        Some(match &self.rule.method {
             DeliveryMethod::Run(_) => return None,
             DeliveryMethod::Webhook { url, .. } => url.resolve(self.environment).ok()?.url.address,
             DeliveryMethod::WebhookFile { file, body } => {

@@ -18,7 +18,7 @@ const PROXY_VARIABLES: [&str; 4] = ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", 
 
 /// Connects to servers, either directly or through the proxy that is configured for an alert
 /// receiver or an export.
-pub(crate) struct Route<'a> {
+pub struct Route<'a> {
     dialer: &'a Dialer<'a>,
     environment: Environment<'a>,
     proxy: Option<(Proxy, &'a UrlTemplate<ProxyUrl>)>,
@@ -30,7 +30,7 @@ impl<'a> Route<'a> {
     /// # Errors
     ///
     /// Fails if the proxy's URL refers to an environment variable that is missing or invalid.
-    pub(crate) fn new(
+    pub fn new(
         dialer: &'a Dialer<'a>,
         proxy: Option<&'a UrlTemplate<ProxyUrl>>,
         environment: Environment<'a>,
@@ -47,10 +47,10 @@ impl<'a> Route<'a> {
     }
 
     /// Sends an HTTP request.
-    pub(crate) fn post(&self, post: Post<'_>) -> Result<(), DeliveryError> {
+    pub fn post(&self, post: Post<'_>) -> Result<(), DeliveryError> {
         let outcome = match &self.proxy {
             Some((proxy, _)) => proxy.post(self.dialer, post),
-            None => post.send_with(self.dialer),
+            None => post.send(self.dialer),
         };
         outcome.map_err(|failed| match failed.retry {
             // These errors come from the server itself, so the direct connection works. Don't add

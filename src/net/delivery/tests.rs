@@ -115,7 +115,8 @@ fn a_program_is_run() {
         ("exit 7", Err("run /bin/sh: exit status: 7".to_string())),
     ] {
         let rule = rule(&receiver(&format!(r#""run":["/bin/sh","-c",{}]"#, json::quote(script))));
-        let got = deliver(&Resolver::default(), &rule, &example().into(), Path::new("/"));
+        let got =
+            deliver(&Dialer::new(&Resolver::default()), &rule, &example().into(), Path::new("/"));
         assert_eq!(got.map_err(|failed| failed.error.to_string()), expected);
     }
 }
@@ -346,7 +347,7 @@ fn a_retry_goes_to_another_address() {
         let resolver = Resolver::with(move |_| Ok(ips.to_vec()));
         let server = thread::spawn(move || drop(listener.accept()));
         let rule = rule(&receiver(&keys.replace("PORT", &port.to_string())));
-        deliver(&resolver, &rule, &example().into(), Path::new("/")).unwrap_err();
+        deliver(&Dialer::new(&resolver), &rule, &example().into(), Path::new("/")).unwrap_err();
         server.join().unwrap();
         let address = format!("two.example:{port}").parse().unwrap();
         let addrs = resolver.resolve(&address, crate::sys::clock::mono()).unwrap();
@@ -416,7 +417,7 @@ fn a_cached_receiver_is_reached_after_a_move_and_without_a_name_server() {
         let answered = crate::sys::clock::mono();
         while crate::sys::clock::mono() == answered {}
         let rule = rule(&receiver(&format!(r#""webhook":"http://push.example:{port}/""#)));
-        deliver(&resolver, &rule, &example().into(), Path::new("/")).unwrap();
+        deliver(&Dialer::new(&resolver), &rule, &example().into(), Path::new("/")).unwrap();
         server.join().unwrap();
     }
 }

@@ -24,12 +24,12 @@ static CLIENT_ERRORS: [u16; 100] = {
 /// expanded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Webhook {
-    pub(crate) endpoint: Endpoint<HttpUrl>,
-    pub(crate) format: PayloadFormat,
+    pub endpoint: Endpoint<HttpUrl>,
+    pub format: PayloadFormat,
     /// Custom headers. They replace the default `Content-Type` and `Authorization`.
-    pub(crate) headers: Vec<SecretHeader>,
+    pub headers: Vec<SecretHeader>,
     /// The timeout for each request.
-    pub(crate) timeout: Duration,
+    pub timeout: Duration,
 }
 
 impl Webhook {
@@ -39,7 +39,7 @@ impl Webhook {
     /// A request that is rejected as invalid is repeated without its link. If the receiver still
     /// rejects its content, the remaining requests are sent and the last rejection is returned. Any
     /// other error is returned immediately.
-    pub(crate) fn post(
+    pub fn post(
         &self,
         message: &Notification,
         send: &dyn Fn(Post<'_>) -> Result<(), DeliveryError>,

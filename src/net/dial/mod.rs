@@ -71,7 +71,7 @@ impl DialResult {
     /// An error such as `EPERM` normally counts as "unreachable", but the connection attempt may
     /// never have left this host. Such a failure becomes [`FailureKind::Local`], so that the check
     /// neither passes nor fails.
-    pub(crate) fn require_proof_of_closed_port(&mut self) {
+    pub fn require_proof_of_closed_port(&mut self) {
         if !self.inconclusive {
             return;
         }
@@ -120,15 +120,15 @@ impl DialResult {
 
 /// The addresses of a host that an [`AddressFilter`] allows, and the reasons why it denies the
 /// rest.
-pub(crate) struct FilteredAddresses {
-    pub(crate) allowed: Vec<SocketAddr>,
+pub struct FilteredAddresses {
+    pub allowed: Vec<SocketAddr>,
     /// The reason why each excluded address may not be contacted.
-    pub(crate) refusals: Vec<String>,
+    pub refusals: Vec<String>,
 }
 
 /// Resolves `address` to IP addresses of `family`, waiting no later than `deadline`. Splits the
 /// addresses into those that `filter` allows and those that it forbids.
-pub(crate) fn resolve_allowed(
+pub fn resolve_allowed(
     resolver: &Resolver,
     filter: &AddressFilter,
     address: &HostPort,
@@ -333,7 +333,7 @@ fn connect_failure(
 }
 
 /// Returns whether `error` means that this host is out of descriptors, ports, processes or memory.
-pub(crate) fn is_exhaustion(error: &io::Error) -> bool {
+pub fn is_exhaustion(error: &io::Error) -> bool {
     ErrorClass::of(error) == ErrorClass::Exhausted
 }
 

@@ -1,14 +1,14 @@
 //! Encodes DNS queries and parses their replies (RFC 1035, section 4). Only [`transport`] and
 //! [`multicast`] do I/O.
 
-pub(crate) mod multicast;
+pub mod multicast;
 mod records;
-pub(crate) mod transport;
+pub mod transport;
 
 use std::fmt;
 
 use crate::model::RecordType;
-pub(crate) use records::Answers;
+pub use records::Answers;
 use records::{Reader, Record};
 
 const HEADER_BYTES: usize = 12;
@@ -29,11 +29,11 @@ const RESPONSE_CODE_MASK: u16 = 0x000f;
 
 /// The response code (RCODE) of a reply. It is displayed as its usual mnemonic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ResponseCode(u16);
+pub struct ResponseCode(u16);
 
 impl ResponseCode {
-    pub(crate) const NOERROR: ResponseCode = ResponseCode(0);
-    pub(crate) const NXDOMAIN: ResponseCode = ResponseCode(3);
+    pub const NOERROR: ResponseCode = ResponseCode(0);
+    pub const NXDOMAIN: ResponseCode = ResponseCode(3);
 }
 
 impl fmt::Display for ResponseCode {
@@ -49,25 +49,25 @@ impl fmt::Display for ResponseCode {
 
 /// An encoded query with one question.
 #[derive(Debug)]
-pub(crate) struct Query {
+pub struct Query {
     bytes: Vec<u8>,
 }
 
 /// The header of a reply to a [`Query`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Reply {
-    pub(crate) code: ResponseCode,
+pub struct Reply {
+    pub code: ResponseCode,
     /// The number of records in the answer section.
-    pub(crate) answer_count: u16,
+    pub answer_count: u16,
     /// Whether the server left out records that did not fit into a datagram.
-    pub(crate) is_truncated: bool,
+    pub is_truncated: bool,
 }
 
 impl Query {
     /// Encodes a recursive query for `name`, which may end with a dot. `id` should be unpredictable.
     ///
     /// Returns `None` if a label is empty, or if a label or the whole name is too long.
-    pub(crate) fn new(id: u16, name: &str, record_type: RecordType) -> Option<Query> {
+    pub fn new(id: u16, name: &str, record_type: RecordType) -> Option<Query> {
         // The header ends with four counts: one question, and no answer, authority or additional
         // records.
         let mut bytes = [id, FLAG_RECURSION_DESIRED, 1, 0, 0, 0].map(u16::to_be_bytes).concat();
@@ -97,12 +97,12 @@ impl Query {
         Some(query)
     }
 
-    pub(crate) fn as_bytes(&self) -> &[u8] {
+    pub fn as_bytes(&self) -> &[u8] {
         &self.bytes
     }
 
     /// Parses `message`, or returns `None` if it is malformed or not a reply to this query.
-    pub(crate) fn parse_reply(&self, message: &[u8]) -> Option<Reply> {
+    pub fn parse_reply(&self, message: &[u8]) -> Option<Reply> {
         let (header, body) = message.split_at_checked(HEADER_BYTES)?;
         let flags = read_u16(header, 2);
         // The ID must match, and the flags must mark a reply to a standard query (opcode 0).
@@ -126,7 +126,7 @@ impl Query {
 
     /// Returns the records in `message` that answer this query, or `None` if the answer section is
     /// malformed.
-    pub(crate) fn parse_answers(&self, message: &[u8]) -> Option<Answers> {
+    pub fn parse_answers(&self, message: &[u8]) -> Option<Answers> {
         let reply = self.parse_reply(message)?;
         // The reply repeats the question after its header, so the answers start at an offset equal
         // to the query's length.

@@ -38,7 +38,7 @@ const DATAGRAM_BYTES_MAX: usize = 9000;
 /// # Errors
 ///
 /// Fails if the query can't be sent to any network.
-pub(crate) fn lookup(name: &str, last_addrs: &[IpAddr]) -> io::Result<Vec<IpAddr>> {
+pub fn lookup(name: &str, last_addrs: &[IpAddr]) -> io::Result<Vec<IpAddr>> {
     let Some(query) = Query::multicast(clock::random() as u16, name) else {
         return Ok(Vec::new());
     };

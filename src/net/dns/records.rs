@@ -25,15 +25,15 @@ pub(super) struct Record {
 
 /// What the answer section of a reply says about a question.
 #[derive(Debug, Default)]
-pub(crate) struct Answers {
+pub struct Answers {
     /// The data of the records that answer the question, in zone file format.
-    pub(crate) records: Vec<String>,
+    pub records: Vec<String>,
     /// The name at the end of the chain of aliases, if the question's name is an alias.
-    pub(crate) alias_for: Option<String>,
+    pub alias_for: Option<String>,
 }
 
 impl Answers {
-    pub(crate) fn addresses(&self) -> Vec<IpAddr> {
+    pub fn addresses(&self) -> Vec<IpAddr> {
         self.records.iter().filter_map(|data| data.parse().ok()).collect()
     }
 }

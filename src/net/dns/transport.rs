@@ -11,10 +11,10 @@ use crate::net::stream::{TimedStream, time_left};
 const DATAGRAM_BYTES_MAX: usize = 4096;
 
 /// A UDP socket that only receives datagrams from one server.
-pub(crate) struct UdpClient(UdpSocket);
+pub struct UdpClient(UdpSocket);
 
 impl UdpClient {
-    pub(crate) fn connect(server: SocketAddr) -> io::Result<UdpClient> {
+    pub fn connect(server: SocketAddr) -> io::Result<UdpClient> {
         let socket = match server {
             SocketAddr::V4(_) => UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?,
             SocketAddr::V6(_) => UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0))?,
@@ -23,12 +23,12 @@ impl UdpClient {
         Ok(UdpClient(socket))
     }
 
-    pub(crate) fn send(&self, query: &Query) -> io::Result<()> {
+    pub fn send(&self, query: &Query) -> io::Result<()> {
         self.0.send(query.as_bytes()).map(drop)
     }
 
     /// Returns the next datagram, or `None` if there is none before `deadline`.
-    pub(crate) fn receive(&self, deadline: Mono) -> io::Result<Option<Vec<u8>>> {
+    pub fn receive(&self, deadline: Mono) -> io::Result<Option<Vec<u8>>> {
         use io::ErrorKind::{Interrupted, TimedOut, WouldBlock};
 
         let mut buffer = [0; DATAGRAM_BYTES_MAX];
@@ -46,7 +46,7 @@ impl UdpClient {
 
 /// Sends `query` over TCP, and returns the header and the bytes of its reply. Other messages are
 /// ignored.
-pub(crate) fn ask_over_tcp(
+pub fn ask_over_tcp(
     server: SocketAddr,
     query: &Query,
     deadline: Mono,

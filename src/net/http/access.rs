@@ -68,7 +68,7 @@ impl Access {
     }
 
     /// Returns the policy of a server that shows nothing without the token in `token_file`.
-    pub(crate) fn with_token(listen: SocketAddr, token_file: PathBuf) -> Access {
+    pub fn with_token(listen: SocketAddr, token_file: PathBuf) -> Access {
         Access { listen, token_file: Some(token_file), is_public: false }
     }
 
@@ -132,7 +132,7 @@ impl Access {
         self.token_file.as_ref().is_some_and(|file| presents_token(request, file))
     }
 
-    pub(crate) fn token_file(&self) -> Option<&Path> {
+    pub fn token_file(&self) -> Option<&Path> {
         self.token_file.as_deref()
     }
 
@@ -152,7 +152,7 @@ impl Access {
 /// That script repeats its origin in `X-Page-Origin`. A form can't set a header, and a script from
 /// another origin would need a CORS preflight, which is never granted. Unlike a comparison with
 /// `Host`, this works behind any proxy. `Sec-Fetch-Site` isn't enough, because plain HTTP lacks it.
-pub(crate) fn is_from_own_page(request: &Request) -> bool {
+pub fn is_from_own_page(request: &Request) -> bool {
     let Some(page) = request.header("x-page-origin") else { return false };
     request.header("origin").is_none_or(|origin| origin == page)
         && request.header("sec-fetch-site").is_none_or(|site| site == "same-origin")
@@ -168,7 +168,7 @@ pub fn login(grant: &Grant) -> Result<Reply, Reply> {
 }
 
 /// Returns the response that makes a browser prompt for the access token.
-pub(crate) fn login_required() -> Reply {
+pub fn login_required() -> Reply {
     unauthorized(BASIC)
 }
 
@@ -259,7 +259,8 @@ mod tests {
     /// A request with this header, or none, to this host.
     fn request(header: &str, host: &str) -> Request {
         let head = format!("GET / HTTP/1.1\r\nHost: {host}\r\n{header}\r\n\r\n");
-        Request::parse(head.replace("\n\r\n\r\n", "\n\r\n").as_bytes()).unwrap()
+        crate::net::http::request::tests::parse(head.replace("\n\r\n\r\n", "\n\r\n").as_bytes())
+            .unwrap()
     }
 
     fn access(dir: &std::path::Path, is_public: bool) -> Access {

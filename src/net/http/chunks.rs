@@ -6,7 +6,7 @@ const LINE_BYTES_MAX: usize = 4096;
 /// The bytes in front of a chunk's data: the line break that ends the previous chunk, if there is
 /// one, and the line with the size.
 #[derive(Debug, Default)]
-pub(crate) struct ChunkHeader {
+pub struct ChunkHeader {
     bytes: Vec<u8>,
     /// The offset of the current line in `bytes`.
     line_start: usize,
@@ -15,7 +15,7 @@ pub(crate) struct ChunkHeader {
 }
 
 /// What the bytes of a [`ChunkHeader`] amount to so far.
-pub(crate) enum ChunkSize {
+pub enum ChunkSize {
     Incomplete,
     /// The number of bytes that follow. Zero ends the body.
     Known(u64),
@@ -24,12 +24,12 @@ pub(crate) enum ChunkSize {
 
 impl ChunkHeader {
     /// Starts the header of any chunk but the first.
-    pub(crate) fn after_chunk() -> ChunkHeader {
+    pub fn after_chunk() -> ChunkHeader {
         ChunkHeader { ends_chunk: true, ..ChunkHeader::default() }
     }
 
     /// Adds the next byte. A line is judged only when it ends, or when it becomes too long.
-    pub(crate) fn push(&mut self, byte: u8) -> ChunkSize {
+    pub fn push(&mut self, byte: u8) -> ChunkSize {
         self.bytes.push(byte);
         match &self.bytes[self.line_start..] {
             b"\n" | b"\r\n" if self.ends_chunk => {
@@ -46,7 +46,7 @@ impl ChunkHeader {
 
     /// Returns whether the current line starts as the grammar requires. This is for callers that
     /// can't wait for the end of a line, because the body may not be chunked after all.
-    pub(crate) fn is_plausible(&self) -> bool {
+    pub fn is_plausible(&self) -> bool {
         match &self.bytes[self.line_start..] {
             [] => true,
             line if self.ends_chunk => line == b"\r",
@@ -54,7 +54,7 @@ impl ChunkHeader {
         }
     }
 
-    pub(crate) fn bytes(&self) -> &[u8] {
+    pub fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 }

@@ -14,7 +14,6 @@ use crate::base::text;
 use crate::base::units::{HttpUrl, format_duration, micros, parse_http_date, parse_seconds};
 use crate::model::Wall;
 use crate::net::connection::Connection;
-use crate::net::resolve::Resolver;
 use crate::sys::clock;
 
 /// How long to wait for the rest of an error response, which may contain a reason and a retry delay.
@@ -28,7 +27,7 @@ const APPS_SCRIPT_OUTPUT: &str = "script.googleusercontent.com";
 const PAUSE_MAX: Duration = Duration::from_secs(3600);
 
 /// The delay before the next attempt after a failure of kind [`Retry::Hourly`].
-pub(crate) const HOURLY: Duration = Duration::from_secs(3600);
+pub const HOURLY: Duration = Duration::from_secs(3600);
 /// The hint that is appended to the error message for HTTP status 407 (Proxy Authentication
 /// Required).
 pub(super) const PROXY_LOGIN_HINT: &str = "; check the user:password@ in \"proxy\"";
@@ -56,7 +55,7 @@ pub struct DeliveryError {
 
 impl DeliveryError {
     /// Returns the same error with `reword` applied to its message.
-    pub(crate) fn reworded(self, reword: impl FnOnce(&str) -> String) -> DeliveryError {
+    pub fn reworded(self, reword: impl FnOnce(&str) -> String) -> DeliveryError {
         let error = Error::with_kind(self.error.kind(), reword(&self.error.to_string()));
         DeliveryError { error, retry: self.retry }
     }
@@ -90,47 +89,30 @@ impl PermanentStatuses {
     }
 }
 
-/// Posts `body` to `url` within `timeout`. `headers` are sent in addition to the standard ones.
-///
-/// # Errors
-///
-/// Fails unless the server returns a 2xx status. The message quotes the start of the reply, without
-/// anything that it repeats of the URL's path and the headers, which may contain secrets.
-pub fn post(
-    resolver: &Resolver,
-    url: &HttpUrl,
-    headers: &[(&str, &str)],
-    body: &[u8],
-    timeout: Duration,
-    refusals: PermanentStatuses,
-) -> Result<(), DeliveryError> {
-    Post::new(url, headers, body, timeout, refusals).send(resolver)
-}
-
 /// A request that delivers a message, and the rules for interpreting its response.
 #[derive(Clone, Copy)]
-pub(crate) struct Post<'a> {
+pub struct Post<'a> {
     /// `POST`, unless the service requires `PUT`.
-    pub(crate) method: &'static str,
-    pub(crate) url: &'a HttpUrl,
-    pub(crate) headers: &'a [(&'a str, &'a str)],
-    pub(crate) body: &'a [u8],
-    pub(crate) timeout: Duration,
-    pub(crate) refusals: PermanentStatuses,
+    pub method: &'static str,
+    pub url: &'a HttpUrl,
+    pub headers: &'a [(&'a str, &'a str)],
+    pub body: &'a [u8],
+    pub timeout: Duration,
+    pub refusals: PermanentStatuses,
     /// The parts of the URL's path and query that must not be quoted from a reply.
-    pub(crate) secret_target: &'a str,
+    pub secret_target: &'a str,
     /// The secrets in the body, which must not be quoted from a reply.
-    pub(crate) secrets: &'a [RequestPart<'a>],
+    pub secrets: &'a [RequestPart<'a>],
     /// For a service that reports failures with a 2xx status: returns the status that the body of
     /// such a reply stands for, or `None` if the request succeeded.
-    pub(crate) hidden_status: Option<fn(&str) -> Option<u16>>,
+    pub hidden_status: Option<fn(&str) -> Option<u16>>,
     /// The words with which a reply with status 400 rejects this particular message for good.
-    pub(crate) refusal_words: Option<&'a str>,
+    pub refusal_words: Option<&'a str>,
 }
 
 impl<'a> Post<'a> {
     /// Creates a `POST` without secrets in its body, for a service that uses HTTP's statuses.
-    pub(crate) fn new(
+    pub fn new(
         url: &'a HttpUrl,
         headers: &'a [(&'a str, &'a str)],
         body: &'a [u8],
@@ -151,13 +133,13 @@ impl<'a> Post<'a> {
         }
     }
 
-    /// Sends the request directly to its server, as described for [`post`].
-    pub(crate) fn send(self, resolver: &Resolver) -> Result<(), DeliveryError> {
-        self.send_with(&Dialer::new(resolver))
-    }
-
-    /// Like [`Post::send`], but connects with `dialer`.
-    pub(crate) fn send_with(self, dialer: &Dialer<'_>) -> Result<(), DeliveryError> {
+    /// Sends the request directly to its server.
+    ///
+    /// # Errors
+    ///
+    /// Fails unless the server returns a 2xx status. The message quotes the start of the reply,
+    /// without anything that it repeats of the URL's path and the headers, which may contain secrets.
+    pub fn send(self, dialer: &Dialer<'_>) -> Result<(), DeliveryError> {
         let connection = dialer.connect(&self.url.address, clock::mono().after(self.timeout));
         self.send_on(connection, &self.url.target, &format!("post to {}", self.url.origin()))
             .map_err(|failed| dialer.record_failure(failed))
@@ -229,7 +211,7 @@ impl<'a> Post<'a> {
 }
 
 /// Returns the secret parts of a URL's `target`: its whole path, and the values in its query.
-pub(crate) fn secrets_in(target: &str) -> [RequestPart<'_>; 2] {
+pub fn secrets_in(target: &str) -> [RequestPart<'_>; 2] {
     let (path, _) = target.split_once('?').unwrap_or((target, ""));
     [RequestPart::Variable(path), RequestPart::Path(target)]
 }
@@ -338,6 +320,7 @@ fn leading_seconds(text: &str) -> Option<Duration> {
 mod tests {
     use super::*;
     use crate::base::units::parse_utc;
+    use crate::net::resolve::Resolver;
     use std::io::{Read, Write};
     use std::net::{Shutdown, TcpListener, TcpStream};
     use std::thread::JoinHandle;
@@ -376,7 +359,8 @@ mod tests {
     fn posted(url: &HttpUrl, body: &[u8], timeout: Duration) -> std::result::Result<(), String> {
         let resolver = Resolver::with(|_| Ok(vec!["127.0.0.1".parse().unwrap()]));
         let headers = [("Content-Type", "application/json")];
-        let accepted = post(&resolver, url, &headers, body, timeout, PermanentStatuses::default());
+        let accepted = Post::new(url, &headers, body, timeout, PermanentStatuses::default())
+            .send(&Dialer::new(&resolver));
         accepted.map_err(|failed| {
             let start = format!("post to {}: ", url.origin());
             let error = failed.error.to_string();
@@ -553,7 +537,8 @@ mod tests {
         assert_eq!(posted(&url, b"{}", LONG), refused);
         let nowhere = Resolver::with(|_| Err(io::Error::other("Name does not resolve")));
         let url: HttpUrl = "http://nowhere.example/x".parse().unwrap();
-        let error = post(&nowhere, &url, &[], b"", LONG, PermanentStatuses::default())
+        let error = Post::new(&url, &[], b"", LONG, PermanentStatuses::default())
+            .send(&Dialer::new(&nowhere))
             .unwrap_err()
             .error
             .to_string();

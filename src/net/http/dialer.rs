@@ -18,10 +18,10 @@ use crate::sys::clock;
 const OFFLINE_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Connects to the server of an alert receiver or an export, or to its proxy.
-pub(crate) struct Dialer<'a> {
-    pub(crate) resolver: &'a Resolver,
+pub struct Dialer<'a> {
+    pub resolver: &'a Resolver,
     /// Whether this host's line is thought to be down.
-    pub(crate) is_offline: bool,
+    pub is_offline: bool,
     latest: Cell<Option<Dialled>>,
 }
 
@@ -33,12 +33,12 @@ enum Dialled {
 }
 
 impl<'a> Dialer<'a> {
-    pub(crate) fn new(resolver: &'a Resolver) -> Dialer<'a> {
+    pub fn new(resolver: &'a Resolver) -> Dialer<'a> {
         Dialer { resolver, is_offline: false, latest: Cell::new(None) }
     }
 
     /// Opens a connection on which all I/O must finish before `deadline`.
-    pub(crate) fn connect(&self, address: &HostPort, deadline: Mono) -> Result<Connection, String> {
+    pub fn connect(&self, address: &HostPort, deadline: Mono) -> Result<Connection, String> {
         let mut connect_by = deadline;
         if self.is_offline {
             connect_by = deadline.min(clock::mono().after(OFFLINE_CONNECT_TIMEOUT));
@@ -63,7 +63,7 @@ impl<'a> Dialer<'a> {
     ///
     /// If it got a connection, the next attempt tries the server's other addresses first. If it may
     /// have failed for lack of internet access, the error gets the kind [`ErrorKind::ConnectFailed`].
-    pub(crate) fn record_failure(&self, mut failed: DeliveryError) -> DeliveryError {
+    pub fn record_failure(&self, mut failed: DeliveryError) -> DeliveryError {
         match self.latest.take() {
             Some(Dialled::Connected(address, addr)) => self.resolver.avoid_address(&address, addr),
             Some(Dialled::NoInternet) => {

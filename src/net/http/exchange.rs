@@ -11,29 +11,29 @@ use crate::net::connection::Connection;
 
 /// Maximum size of a response's status line and headers, including any interim responses. curl has
 /// the same limit.
-pub(crate) const RESPONSE_HEAD_BYTES_MAX: usize = 300 * 1024;
+pub const RESPONSE_HEAD_BYTES_MAX: usize = 300 * 1024;
 const VERSION_PREFIX: &[u8] = b"HTTP/1.";
 const USER_AGENT: &str = concat!("tcpmon/", env!("CARGO_PKG_VERSION"));
 
 /// A request to send. The caller must have checked that no part contains a line break.
 #[derive(Clone, Copy)]
-pub(crate) struct ClientRequest<'a> {
-    pub(crate) method: &'a str,
+pub struct ClientRequest<'a> {
+    pub method: &'a str,
     /// The path and query.
-    pub(crate) target: &'a str,
+    pub target: &'a str,
     /// The value of the `Host` header.
-    pub(crate) host: &'a str,
+    pub host: &'a str,
     /// Additional headers. A `Host`, `User-Agent` or `Connection` header replaces the default one.
-    pub(crate) headers: &'a [(&'a str, &'a str)],
+    pub headers: &'a [(&'a str, &'a str)],
     /// The value of the `Cookie` header, which is omitted if it is empty. Cookies need not be UTF-8.
-    pub(crate) cookies: &'a [u8],
+    pub cookies: &'a [u8],
     /// The request body. If it is `None`, no `Content-Length` header is sent.
-    pub(crate) body: Option<&'a [u8]>,
+    pub body: Option<&'a [u8]>,
 }
 
 impl ClientRequest<'_> {
     /// Serializes the request, so that it can be sent with one write.
-    pub(crate) fn to_bytes(self) -> Vec<u8> {
+    pub fn to_bytes(self) -> Vec<u8> {
         let body = self.body.unwrap_or_default();
         let mut head = String::with_capacity(256 + body.len());
         head.extend([self.method, " ", self.target, " HTTP/1.1\r\n"]);
@@ -70,7 +70,7 @@ impl ClientRequest<'_> {
 
 /// The reason why no response status was received.
 #[derive(Debug)]
-pub(crate) enum ExchangeError {
+pub enum ExchangeError {
     Send(io::Error),
     Receive(MessageError),
     /// The server responded in another protocol. Contains the first line, which may be incomplete.
@@ -78,7 +78,7 @@ pub(crate) enum ExchangeError {
 }
 
 /// Sends `request`, and reads the response up to the end of its status line.
-pub(crate) fn send<'c>(
+pub fn send<'c>(
     connection: &'c mut Connection,
     request: ClientRequest<'_>,
 ) -> Result<Response<ConnectionReader<'c>>, ExchangeError> {
@@ -100,10 +100,10 @@ fn is_unsupported(error: &MessageError) -> bool {
 }
 
 /// An HTTP response whose status line has been read. The headers and body may still be unread.
-pub(crate) struct Response<S> {
-    pub(crate) status: u16,
+pub struct Response<S> {
+    pub status: u16,
     /// Empty until [`Response::read_headers`] is called.
-    pub(crate) headers: Headers,
+    pub headers: Headers,
     source: S,
     /// How many more bytes of headers may be read before the size limit is reached.
     budget: usize,
@@ -113,7 +113,7 @@ pub(crate) struct Response<S> {
 impl<S: BufRead> Response<S> {
     /// Reads the status line of the final response to a `method` request. Interim responses such as
     /// `100 Continue` are skipped (RFC 9110, section 15.2).
-    pub(crate) fn read(mut source: S, method: &str) -> Result<Response<S>, ExchangeError> {
+    pub fn read(mut source: S, method: &str) -> Result<Response<S>, ExchangeError> {
         let mut budget = RESPONSE_HEAD_BYTES_MAX;
         let mut status = read_status(&mut source, &mut budget)?;
         // Unlike other 1xx responses, 101 (Switching Protocols) is not followed by a final one.
@@ -127,12 +127,12 @@ impl<S: BufRead> Response<S> {
     }
 
     /// Reads the headers. Call this at most once, and before [`Response::body`].
-    pub(crate) fn read_headers(&mut self) -> Result<(), MessageError> {
+    pub fn read_headers(&mut self) -> Result<(), MessageError> {
         self.headers.read_from(&mut self.source, &mut self.budget)
     }
 
     /// Returns a reader for the body.
-    pub(crate) fn body(&mut self) -> Result<Body<'_>, MessageError> {
+    pub fn body(&mut self) -> Result<Body<'_>, MessageError> {
         let framing = if self.has_body { self.headers.framing()? } else { Framing::Length(0) };
         Ok(Body::new(&mut self.source, framing))
     }
@@ -141,7 +141,7 @@ impl<S: BufRead> Response<S> {
 impl Response<ConnectionReader<'_>> {
     /// Returns the headers that have already arrived, without waiting for more. Returns `None` if no
     /// body follows them.
-    pub(crate) fn peek_body_headers(&self) -> Option<Headers> {
+    pub fn peek_body_headers(&self) -> Option<Headers> {
         let mut budget = self.budget;
         let mut arrived = &self.source.buffer[self.source.consumed..];
         let mut headers = Headers::default();
@@ -151,7 +151,7 @@ impl Response<ConnectionReader<'_>> {
     }
 
     /// Returns the connection, for example to change its deadline.
-    pub(crate) fn connection(&mut self) -> &mut Connection {
+    pub fn connection(&mut self) -> &mut Connection {
         self.source.connection
     }
 }
@@ -185,7 +185,7 @@ fn parse_status(line: &[u8]) -> Option<u16> {
 }
 
 /// Buffers the input of a connection.
-pub(crate) struct ConnectionReader<'c> {
+pub struct ConnectionReader<'c> {
     connection: &'c mut Connection,
     buffer: Vec<u8>,
     consumed: usize,

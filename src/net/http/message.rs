@@ -11,7 +11,7 @@ use crate::base::text::http::{is_header_value, is_token};
 
 /// The reason that a message could not be read.
 #[derive(Debug)]
-pub(crate) enum MessageError {
+pub enum MessageError {
     Io(io::Error),
     /// The peer closed the connection before the end of the message.
     Truncated,
@@ -30,7 +30,7 @@ impl From<io::Error> for MessageError {
 /// Appends a line to `output`, without its line ending, and subtracts the bytes read from `budget`.
 ///
 /// After an error, `output` contains the part of the line that has arrived.
-pub(crate) fn read_line(
+pub fn read_line(
     source: &mut dyn BufRead,
     output: &mut Vec<u8>,
     budget: &mut usize,
@@ -49,15 +49,15 @@ pub(crate) fn read_line(
 
 /// The header section of a message.
 #[derive(Default)]
-pub(crate) struct Headers {
+pub struct Headers {
     /// One header per line, each followed by a line feed.
     lines: Vec<u8>,
 }
 
 /// One header, without the whitespace around its value.
-pub(crate) struct Header<'a> {
-    pub(crate) name: &'a [u8],
-    pub(crate) value: &'a [u8],
+pub struct Header<'a> {
+    pub name: &'a [u8],
+    pub value: &'a [u8],
 }
 
 impl Headers {
@@ -65,7 +65,7 @@ impl Headers {
     /// The bytes read are deducted from `budget`.
     ///
     /// After an error, the headers that had arrived completely are still available.
-    pub(crate) fn read_from(
+    pub fn read_from(
         &mut self,
         source: &mut dyn BufRead,
         budget: &mut usize,
@@ -88,24 +88,24 @@ impl Headers {
     }
 
     /// Returns each header in order, or `None` in place of a malformed line.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = Option<Header<'_>>> {
+    pub fn iter(&self) -> impl Iterator<Item = Option<Header<'_>>> {
         self.lines().map(parse_header)
     }
 
     /// Returns the values of all well-formed headers with this name, ignoring case.
-    pub(crate) fn values<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
+    pub fn values<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
         let candidates = self.lines().filter(|line| line.get(name.len()) == Some(&b':'));
         let is_named = |header: &Header<'_>| header.name.eq_ignore_ascii_case(name.as_bytes());
         candidates.filter_map(parse_header).filter(is_named).map(|header| header.value)
     }
 
     /// Returns the value of the first header with this name.
-    pub(crate) fn get<'a>(&'a self, name: &'a str) -> Option<&'a [u8]> {
+    pub fn get<'a>(&'a self, name: &'a str) -> Option<&'a [u8]> {
         self.values(name).next()
     }
 
     /// Returns the items of a header whose value is a comma-separated list.
-    pub(crate) fn list<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
+    pub fn list<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
         let items = self.values(name).flat_map(|value| value.split(|byte| *byte == b','));
         items.map(<[u8]>::trim_ascii).filter(|item| !item.is_empty())
     }
@@ -113,7 +113,7 @@ impl Headers {
     /// Returns how the end of the body is marked (RFC 9112, section 6.3).
     ///
     /// Fails if the framing depends on `Content-Length` and its values are invalid or disagree.
-    pub(crate) fn framing(&self) -> Result<Framing, MessageError> {
+    pub fn framing(&self) -> Result<Framing, MessageError> {
         if let Some(coding) = self.list("transfer-encoding").last() {
             if coding.eq_ignore_ascii_case(b"chunked") {
                 return Ok(Framing::Chunked);
@@ -157,7 +157,7 @@ fn parse_number(digits: &[u8]) -> Option<u64> {
 
 /// How the end of a body is marked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Framing {
+pub enum Framing {
     Length(u64),
     Chunked,
     /// The body has no framing. A response body then ends when the server closes the connection,
@@ -166,7 +166,7 @@ pub(crate) enum Framing {
 }
 
 /// Reads a body piece by piece, without copying it.
-pub(crate) struct Body<'s> {
+pub struct Body<'s> {
     source: &'s mut dyn BufRead,
     framing: Framing,
     /// The number of bytes left in the body or in its current chunk.
@@ -178,7 +178,7 @@ pub(crate) struct Body<'s> {
 }
 
 impl<'s> Body<'s> {
-    pub(crate) fn new(source: &'s mut dyn BufRead, framing: Framing) -> Body<'s> {
+    pub fn new(source: &'s mut dyn BufRead, framing: Framing) -> Body<'s> {
         let remaining = match framing {
             Framing::Length(length) => length,
             Framing::Chunked => 0,
@@ -188,7 +188,7 @@ impl<'s> Body<'s> {
     }
 
     /// Returns the next bytes of the body, or an empty slice at its end. Trailers are not read.
-    pub(crate) fn next_piece(&mut self) -> Result<&[u8], MessageError> {
+    pub fn next_piece(&mut self) -> Result<&[u8], MessageError> {
         self.source.consume(std::mem::take(&mut self.lent));
         if self.remaining == 0 && self.framing == Framing::Chunked {
             self.remaining = self.read_chunk_size()?;
@@ -212,7 +212,7 @@ impl<'s> Body<'s> {
 
     /// Appends the rest of the body to `output`. If `output` would exceed `len_max`, this appends
     /// as much as fits and fails with [`MessageError::TooLong`].
-    pub(crate) fn read_to_end(
+    pub fn read_to_end(
         &mut self,
         output: &mut Vec<u8>,
         len_max: usize,

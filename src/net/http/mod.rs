@@ -5,17 +5,17 @@
 //! deadline and every buffer is bounded, regardless of what the peer does.
 
 pub mod access;
-pub(crate) mod chunks;
+pub mod chunks;
 mod client;
 mod client_watch;
 mod dialer;
-pub(crate) mod exchange;
-pub(crate) mod message;
-pub(crate) mod proxy;
+pub mod exchange;
+pub mod message;
+pub mod proxy;
 pub mod reply;
 pub mod request;
 pub mod server;
 
-pub use client::{DeliveryError, PermanentStatuses, Retry, post};
-pub(crate) use client::{HOURLY, Post, secrets_in};
-pub(crate) use dialer::Dialer;
+pub use client::{DeliveryError, PermanentStatuses, Retry};
+pub use client::{HOURLY, Post, secrets_in};
+pub use dialer::Dialer;

@@ -17,14 +17,14 @@ use crate::net::connection::Connection;
 use crate::sys::clock;
 
 /// An HTTP proxy, with its credentials.
-pub(crate) struct Proxy {
+pub struct Proxy {
     address: HostPort,
     /// The value of the `Proxy-Authorization` header.
     authorization: Option<Secret>,
 }
 
 impl Proxy {
-    pub(crate) fn new(endpoint: &Endpoint<ProxyUrl>) -> Proxy {
+    pub fn new(endpoint: &Endpoint<ProxyUrl>) -> Proxy {
         Proxy {
             address: endpoint.url.address().clone(),
             authorization: endpoint.credentials.as_ref().map(Credentials::basic_authorization),
@@ -32,7 +32,7 @@ impl Proxy {
     }
 
     /// Sends `post` through the proxy, which also resolves the server's name.
-    pub(crate) fn post(&self, dialer: &Dialer<'_>, post: Post<'_>) -> Result<(), DeliveryError> {
+    pub fn post(&self, dialer: &Dialer<'_>, post: Post<'_>) -> Result<(), DeliveryError> {
         let operation = format!("post to {} through proxy {}", post.url.origin(), self.address);
         let outcome = if post.url.is_secure {
             let tunnel = self.open_tunnel(dialer, &post.url.address, post.timeout);
@@ -48,7 +48,7 @@ impl Proxy {
     }
 
     /// Returns a connection to `server` through the proxy. Its deadline is `timeout` from now.
-    pub(crate) fn open_tunnel(
+    pub fn open_tunnel(
         &self,
         dialer: &Dialer<'_>,
         server: &HostPort,

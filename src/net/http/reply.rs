@@ -94,7 +94,7 @@ impl Reply {
 
 /// Formats a status with its standard reason phrase, rather than the server's, which could be any
 /// text.
-pub(crate) fn describe_status(status: u16) -> String {
+pub fn describe_status(status: u16) -> String {
     format!("{status} {}", reason_phrase(status)).trim_end().to_string()
 }
 

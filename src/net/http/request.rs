@@ -8,7 +8,7 @@ use super::reply::Reply;
 use crate::base::keyword::words;
 use crate::base::text::encoding::utf8_or_latin1;
 use crate::base::text::escape;
-pub use crate::base::units::percent_encode;
+pub(crate) use crate::base::units::percent_encode;
 use crate::base::units::{percent_decode, percent_decode_lossily};
 use crate::model::heartbeat;
 
@@ -44,27 +44,14 @@ pub struct Request {
     /// The client's address, if the request came over the network.
     pub from: Option<IpAddr>,
     /// For a check-in with a chunked body, how much of that has arrived.
-    pub(crate) upload: Option<Upload>,
+    pub upload: Option<Upload>,
 }
 
 /// The progress of a body that is streamed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Upload {
+pub enum Upload {
     Begun,
     Ended,
-}
-
-/// Reads a request.
-///
-/// # Errors
-///
-/// Returns the error response to send, or `None` if the client disconnected or timed out.
-pub fn read(source: &mut impl BufRead, from: IpAddr) -> Result<Request, Option<Reply>> {
-    let mut request = read_head(source)?.read_body(source, from)?;
-    if request.upload.is_some() {
-        request.body = skim(Body::new(source, Framing::Chunked));
-    }
-    Ok(Request { upload: None, ..request })
 }
 
 /// A request whose body has not been read yet.
@@ -289,16 +276,6 @@ fn split_absolute_url(target: &str) -> Option<(&str, &str)> {
 }
 
 impl Request {
-    /// Parses the request line and headers. The body is left empty.
-    ///
-    /// # Errors
-    ///
-    /// Returns the error response to send.
-    pub fn parse(mut head: &[u8]) -> Result<Request, Reply> {
-        let request = read_head(&mut head).map(|head| head.request);
-        request.map_err(|reply| reply.unwrap_or_else(|| bad_request("expected a complete request")))
-    }
-
     /// Returns the value of a header. `name` must be lowercase.
     pub fn header(&self, name: &str) -> Option<&str> {
         find_value(&self.headers, name)
@@ -362,8 +339,22 @@ pub fn query_pairs(query: &str) -> Option<Vec<(String, String)>> {
 }
 
 #[cfg(test)]
-mod tests {
+pub mod tests {
     use super::*;
+
+    /// Reads a whole request in the steps that the server takes.
+    pub fn read(source: &mut impl BufRead, from: IpAddr) -> Result<Request, Option<Reply>> {
+        let mut request = read_head(source)?.read_body(source, from)?;
+        if request.upload.take().is_some() {
+            request.body = skim(Body::new(source, Framing::Chunked));
+        }
+        Ok(request)
+    }
+
+    /// Parses the request line and the headers.
+    pub fn parse(mut head: &[u8]) -> Result<Request, Option<Reply>> {
+        read_head(&mut head).map(|head| head.request)
+    }
 
     const FROM: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 
@@ -432,7 +423,7 @@ mod tests {
                 let start = format!("GET {path}?first=1&msg=");
                 let head =
                     [start.as_bytes(), message, b"&last=2 HTTP/1.1\r\nA: b\r\n\r\n"].concat();
-                let request = Request::parse(&head);
+                let request = parse(&head);
                 assert_eq!(request.is_ok(), is_accepted, "{path} {:?}", &message[..1]);
                 if let Ok(got) = request {
                     let values = [got.query("first"), got.query("last"), got.header("a")];
@@ -470,7 +461,7 @@ mod tests {
         ] {
             assert_eq!(read_all(head).unwrap_err(), status, "{:?}", head.get(..60));
         }
-        assert!(Request::parse(b"GET /\xff HTTP/1.1\r\n\r\n").is_err());
+        assert!(parse(b"GET /\xff HTTP/1.1\r\n\r\n").is_err());
     }
 
     #[test]

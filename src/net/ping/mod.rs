@@ -18,7 +18,7 @@ use crate::model::Mono;
 use crate::sys::{child_process, clock};
 use output::Status;
 use process::Process;
-pub(crate) use routers::find_router;
+pub use routers::find_router;
 use variants::Variant;
 
 /// How long to wait beyond the timeout for the program, whose own timeout begins only once it has
@@ -27,21 +27,21 @@ const EXIT_GRACE: Duration = Duration::from_secs(1);
 
 /// One echo request.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct EchoRequest {
+pub struct EchoRequest {
     /// The destination. The caller must already have checked that the agent's `--allow` option
     /// permits it.
-    pub(crate) addr: IpAddr,
+    pub addr: IpAddr,
     /// How long to wait for a reply. Some implementations of `ping` round it up to whole seconds,
     /// or ignore it.
-    pub(crate) timeout: Duration,
+    pub timeout: Duration,
     /// The number of hops after which routers discard the request, or `None` for the system's
     /// default.
-    pub(crate) ttl: Option<u8>,
+    pub ttl: Option<u8>,
 }
 
 /// The outcome of an echo request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum EchoOutcome {
+pub enum EchoOutcome {
     /// The destination replied. Contains the round-trip time that `ping` printed or, if the reply
     /// was too damaged for that, the time until it was read.
     Reply(Duration),
@@ -59,7 +59,7 @@ pub(crate) enum EchoOutcome {
 
 /// The reason why an echo request could not be sent. It reveals nothing about the destination.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum PingError {
+pub enum PingError {
     /// The program is missing, lacks permission or behaves unexpectedly. The text includes a remedy.
     Unusable(String),
     /// This host is out of processes, file descriptors or memory.
@@ -68,7 +68,7 @@ pub(crate) enum PingError {
 
 /// Sends one echo request and waits for its outcome. This may block for up to one second beyond the
 /// request's timeout.
-pub(crate) fn echo(request: EchoRequest) -> Result<EchoOutcome, PingError> {
+pub fn echo(request: EchoRequest) -> Result<EchoOutcome, PingError> {
     let started = clock::mono();
     let mut ping = Ping::start(request, 0)?;
     loop {
@@ -80,7 +80,7 @@ pub(crate) fn echo(request: EchoRequest) -> Result<EchoOutcome, PingError> {
 }
 
 /// An echo request that is waiting for its outcome. Dropping it kills and reaps the process.
-pub(crate) struct Ping {
+pub struct Ping {
     request: EchoRequest,
     scope_id: u32,
     deadline: Mono,
@@ -94,7 +94,7 @@ impl Ping {
     /// Spawns the `ping` program without waiting for a reply.
     ///
     /// `scope_id` selects the interface for a link-local IPv6 address, and is otherwise 0.
-    pub(crate) fn start(request: EchoRequest, scope_id: u32) -> Result<Ping, PingError> {
+    pub fn start(request: EchoRequest, scope_id: u32) -> Result<Ping, PingError> {
         let request = EchoRequest { addr: request.addr.to_canonical(), ..request };
         let deadline = clock::mono().after(request.timeout);
         let variant = Variant::of(installed::last_known(), request.addr);
@@ -104,7 +104,7 @@ impl Ping {
 
     /// Returns the outcome, or `None` if the request is still waiting for a reply. There is an
     /// outcome one second after the request's timeout at the latest.
-    pub(crate) fn poll(&mut self) -> Option<Result<EchoOutcome, PingError>> {
+    pub fn poll(&mut self) -> Option<Result<EchoOutcome, PingError>> {
         let is_overdue = clock::mono() >= self.deadline.after(EXIT_GRACE);
         match self.advance() {
             Ok(None) if is_overdue => Some(Ok(EchoOutcome::Lost)),

@@ -31,7 +31,7 @@ static WORKING: Mutex<[Option<(Sender, Mono)>; 2]> = Mutex::new([None; 2]);
 ///
 /// [`PingError::Unusable`] if no program on this host can show such a reply. The text has the remedy
 /// for `ping`.
-pub(crate) fn find_router(request: EchoRequest) -> Result<EchoOutcome, PingError> {
+pub fn find_router(request: EchoRequest) -> Result<EchoOutcome, PingError> {
     let request = EchoRequest { addr: request.addr.to_canonical(), ..request };
     let family = usize::from(request.addr.is_ipv6());
     let working = lock(&WORKING)[family].filter(|(_, until)| clock::mono() < *until);

@@ -25,7 +25,7 @@ use crate::sys::threads::lock;
 const ROUTES_VALID_FOR: Duration = Duration::from_secs(60);
 
 /// Returns whether a connection from `local` to `peer` is known to stay on this host or in its LAN.
-pub(crate) fn is_nearby(local: IpAddr, peer: IpAddr) -> bool {
+pub fn is_nearby(local: IpAddr, peer: IpAddr) -> bool {
     static CACHE: Mutex<(Mono, Vec<Cidr>)> = Mutex::new((Mono(0), Vec::new()));
     if peer.to_canonical().is_loopback() || peer == local {
         return true;
@@ -77,7 +77,7 @@ struct Interface {
 
 /// The network configuration of a host.
 #[derive(Debug)]
-pub(crate) struct HostNetwork {
+pub struct HostNetwork {
     interfaces: Vec<Interface>,
     is_container: bool,
 }

@@ -152,7 +152,7 @@ impl CachedName {
     }
 
     /// Returns whether a lookup is queued or running.
-    pub(crate) fn is_pending(&self) -> bool {
+    pub fn is_pending(&self) -> bool {
         self.pending_since.is_some()
     }
 
@@ -219,7 +219,7 @@ impl CachedName {
     }
 
     /// Records that a lookup has been requested.
-    pub(crate) fn begin_lookup(&mut self, now: Mono) {
+    pub fn begin_lookup(&mut self, now: Mono) {
         self.pending_since = Some(now);
         self.unanswered_since.get_or_insert(now);
     }

@@ -30,7 +30,7 @@ pub(super) fn record_unanswered_lookup() {
 
 /// In a container without a name server, starts a thread that ends this process once it needs one.
 /// The restarts are counted in the data directory `dir`.
-pub(crate) fn watch(dir: &Path) -> Result<()> {
+pub fn watch(dir: &Path) -> Result<()> {
     if !container::is_inside() {
         return Ok(());
     }

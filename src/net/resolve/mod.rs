@@ -4,7 +4,7 @@
 //! concurrent callers share one lookup per name. A caller whose name has recent addresses in the
 //! [`cache`] does not wait at all: the name is refreshed in the background.
 
-pub mod cache;
+pub(crate) mod cache;
 mod confirm;
 pub(crate) mod container_restart;
 mod local_names;
@@ -26,7 +26,7 @@ use local_names::LocalNames;
 use queue::{LookupQueue, Ticket};
 
 /// The maximum number of concurrent lookups. Threads are only started when they are needed.
-pub const THREADS_MAX: usize = 128;
+pub(crate) const THREADS_MAX: usize = 128;
 const THREADS_MIN: usize = 4;
 /// The budget for probes has this many descriptors for each concurrent lookup. Lookups, which can't
 /// be cancelled and also serve alerts, take theirs from the reserve, and so use up to half of it.
@@ -93,7 +93,10 @@ impl Default for Resolver {
 
 impl Resolver {
     /// Returns a resolver that calls `lookup` instead of the system's resolver.
-    pub fn with(lookup: impl Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync + 'static) -> Self {
+    #[cfg(test)]
+    pub(crate) fn with(
+        lookup: impl Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync + 'static,
+    ) -> Self {
         Resolver::with_threads(Box::new(lookup), THREADS_MAX)
     }
 
@@ -123,7 +126,11 @@ impl Resolver {
     ///
     /// Fails with [`FailureKind::Dns`] if a name server reports that the name has no address, and
     /// with [`FailureKind::Local`] if no name server answers and no addresses are cached.
-    pub fn resolve(&self, address: &HostPort, deadline: Mono) -> Result<Vec<SocketAddr>, Failure> {
+    pub(crate) fn resolve(
+        &self,
+        address: &HostPort,
+        deadline: Mono,
+    ) -> Result<Vec<SocketAddr>, Failure> {
         let host = match &address.host {
             Host::Ip(ip) => return Ok(vec![SocketAddr::new(*ip, address.port)]),
             Host::Name(_) if address.host.zoned().is_some() => return resolve_zone(address),
@@ -194,7 +201,7 @@ impl Resolver {
     /// Waits until a fresh DNS lookup finishes or the deadline `until` passes. Returns `true` if
     /// the host's DNS answer has changed in a way that invalidates the result of a probe that
     /// started at `since` (see [`CachedName::has_moved`]).
-    pub fn wait_for_address_change(
+    pub(crate) fn wait_for_address_change(
         &self,
         address: &HostPort,
         since: Mono,
@@ -213,7 +220,7 @@ impl Resolver {
     }
 
     /// Records that `addr` accepted a connection, so that it is tried first from now on.
-    pub fn prefer_address(&self, address: &HostPort, addr: SocketAddr) {
+    pub(crate) fn prefer_address(&self, address: &HostPort, addr: SocketAddr) {
         self.update(address, |entry| entry.prefer(addr));
     }
 

@@ -125,7 +125,7 @@ pub struct Client<'n> {
     pub offer: Offer,
     /// Whether to name `http/1.1` as the application protocol (RFC 7301), by which some proxies
     /// route a connection.
-    pub(crate) offers_http: bool,
+    pub offers_http: bool,
     pub(super) random: [u8; 32],
     pub(super) session: [u8; 32],
     /// The ephemeral private key. Each key exchange group uses only as many of these bytes as it

@@ -27,7 +27,7 @@ mod x509;
 pub use hello::{Client, Offer};
 pub use names::labels;
 pub use path::{CertPath, Chain};
-pub(crate) use refusal::is_refusal;
+pub use refusal::is_refusal;
 pub use session::TlsSession;
 
 use std::io;
@@ -43,4 +43,4 @@ fn unsupported(text: &str) -> io::Error {
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+pub mod tests;

@@ -73,7 +73,7 @@ impl Error for Refusal {}
 
 /// Returns whether the server rejected the handshake, in which case a retry with more cipher suites
 /// (see [`Offer`]) might succeed.
-pub(crate) fn is_refusal(error: &io::Error) -> bool {
+pub fn is_refusal(error: &io::Error) -> bool {
     error.get_ref().is_some_and(|payload| payload.is::<Refusal>())
 }
 

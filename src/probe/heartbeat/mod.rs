@@ -23,14 +23,14 @@ use crate::sys::files::{self, StateFile};
 use crate::sys::log::{self, LogLimit};
 use crate::sys::threads::lock;
 
-pub(crate) use tracker::CheckIn;
+pub use tracker::CheckIn;
 use tracker::{Moment, SavedState, Tracker};
 
 /// How long a check-in waits for another thread's write, so that a hung disk doesn't hang every job.
 const SAVE_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The state of all heartbeat targets whose check-ins this process receives.
-pub(crate) struct Inbox {
+pub struct Inbox {
     /// The directory of the state files, which are named after the hashes of the secrets.
     dir: PathBuf,
     has_listener: AtomicBool,
@@ -60,7 +60,7 @@ struct Entry {
 }
 
 /// The outcome of a check-in whose secret matches a heartbeat target.
-pub(crate) struct Receipt {
+pub struct Receipt {
     pub target: Name,
     /// Whether the target's result has changed and should be recorded right away.
     pub has_news: bool,

@@ -63,7 +63,7 @@ pub(super) struct Moment {
 
 /// The event that a monitored job reports when it checks in.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum CheckIn {
+pub enum CheckIn {
     /// The job has started. This has no effect on the heartbeat's state.
     Start,
     Success,

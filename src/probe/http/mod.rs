@@ -48,13 +48,13 @@ pub(super) fn run(request: ProbeRequest<'_>, check: &HttpCheck) -> Result<ProbeO
 }
 
 /// The result of [`probe_once`].
-pub(crate) struct HttpResult {
-    pub(crate) sample: Sample,
+pub struct HttpResult {
+    pub sample: Sample,
     /// A note that explains why a redirect was not followed, if the probe succeeded without
     /// following it.
     note: Option<String>,
     /// The last connection, which the caller must close.
-    pub(crate) connection: Option<OpenConnection>,
+    pub connection: Option<OpenConnection>,
 }
 
 /// Probes the target at its current addresses, and returns within its timeout.
@@ -62,10 +62,7 @@ pub(crate) struct HttpResult {
 /// # Errors
 ///
 /// Fails only if this host is out of file descriptors or memory.
-pub(crate) fn probe_once(
-    request: ProbeRequest<'_>,
-    check: &HttpCheck,
-) -> Result<HttpResult, String> {
+pub fn probe_once(request: ProbeRequest<'_>, check: &HttpCheck) -> Result<HttpResult, String> {
     let ProbeRequest { resolver, reach, target, retries, due, .. } = request;
     if let Some(reason) = &check.disabled {
         return Ok(HttpResult { sample: disabled(request, reason), note: None, connection: None });
@@ -259,7 +256,7 @@ impl Chain<'_> {
     fn hop_target(&self, timeout: Duration) -> Target {
         let mut hop = self.request.target.clone();
         hop.address = self.navigation.endpoint();
-        let settings = Arc::make_mut(&mut hop.terms);
+        let settings = Arc::make_mut(&mut hop.settings);
         settings.timeout = timeout;
         settings.script = Script { steps: self.navigation.tls_step().into_iter().collect() };
         hop

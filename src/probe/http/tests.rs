@@ -39,7 +39,7 @@ fn serve(handle: impl Fn(TcpStream) + Send + 'static) -> u16 {
 }
 
 fn read_request(stream: &TcpStream) -> Request {
-    request::read(&mut BufReader::new(stream), [127, 0, 0, 1].into()).unwrap()
+    request::tests::read(&mut BufReader::new(stream), [127, 0, 0, 1].into()).unwrap()
 }
 
 /// Answers according to the path. `/go;to=URL` redirects, and a number is returned as the status.

@@ -30,7 +30,7 @@ impl Schedule {
     /// Resumes the probes that were slowed down because an outage of the line, which began at
     /// `since` and has now ended, looked like a rate limit. Their targets would otherwise seem to
     /// stay down.
-    pub(crate) fn resume_after_outage(&mut self, since: Mono, now: Mono) {
+    pub fn resume_after_outage(&mut self, since: Mono, now: Mono) {
         let ports = self.ports.end_pacing_since(since);
         for index in 0..self.slots.len() {
             let Some(slot) = &self.slots[index] else { continue };
@@ -43,7 +43,7 @@ impl Schedule {
 
     /// Probes a target ahead of schedule as a cross-check: if it responds, the agent's network works.
     /// Does nothing if the target's next probe is due soon anyway.
-    pub(crate) fn cross_check(&mut self, index: usize, now: Mono) {
+    pub fn cross_check(&mut self, index: usize, now: Mono) {
         let soon = now.after(CROSS_CHECK_WITHIN);
         let at = self.others_at.max(now);
         let due = self.slots[index].as_ref().and_then(|slot| slot.due);

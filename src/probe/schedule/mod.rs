@@ -31,11 +31,11 @@ use crate::model::key::first_64_bits;
 use crate::model::record::{Body, SkipReason};
 use crate::model::{INTERVAL_MAX, Mono, Name, Target, micros, millis};
 
-pub(crate) use rate_limit::ConnectOutcome;
+pub use rate_limit::ConnectOutcome;
 use rate_limit::{PortLoad, Ports};
-pub(crate) use rechecks::Outcome;
+pub use rechecks::Outcome;
 use rechecks::Rechecks;
-pub(crate) use waiting::Demand;
+pub use waiting::Demand;
 
 /// Maximum time until the first probe of a new target, however long its interval.
 pub const FIRST_PROBE_WITHIN: Duration = Duration::from_secs(10);
@@ -78,8 +78,8 @@ pub struct Job {
     /// The index of the target's slot in the schedule.
     pub slot: usize,
     phase: Mono,
-    pub(crate) class: Class,
-    pub(crate) demand: Demand,
+    pub class: Class,
+    pub demand: Demand,
 }
 
 /// A record that is waiting to be written. A new configuration has one for each target, so this is
@@ -220,12 +220,12 @@ impl Schedule {
     }
 
     /// Returns the index of the slot that holds the target with this name.
-    pub(crate) fn find(&self, name: &Name) -> Option<usize> {
+    pub fn find(&self, name: &Name) -> Option<usize> {
         self.targets().position(|target| target.is_some_and(|target| target.name == *name))
     }
 
     /// Returns the target at each index, or `None` for an empty slot.
-    pub(crate) fn targets(&self) -> impl Iterator<Item = Option<&Target>> {
+    pub fn targets(&self) -> impl Iterator<Item = Option<&Target>> {
         self.slots.iter().map(|slot| slot.as_ref().map(|slot| &*slot.target))
     }
 
@@ -240,7 +240,7 @@ impl Schedule {
     }
 
     /// Returns when the next probe is due, if it is due soon enough to be started early at `now`.
-    pub(crate) fn imminent_at(&self, now: Mono) -> Option<Mono> {
+    pub fn imminent_at(&self, now: Mono) -> Option<Mono> {
         let Reverse((due, index)) = *self.due.peek()?;
         let target = &self.slots[index].as_ref()?.target;
         let ahead_max = AHEAD_MAX.min(target.interval / AHEAD_DIVISOR);
@@ -260,7 +260,7 @@ impl Schedule {
 
     /// Takes the oldest pending event for the caller to record, such as skipped probes or the start
     /// or end of a target's probing.
-    pub(crate) fn next_event(&mut self) -> Option<Body> {
+    pub fn next_event(&mut self) -> Option<Body> {
         let Some(event) = self.events.pop_front() else {
             self.events.shrink_to(EVENTS_KEPT);
             return None;
@@ -332,7 +332,7 @@ impl Schedule {
 
     /// Records the outcome of a probe that made `tries` connection attempts. Returns whether the
     /// outcome indicates that connections to the port are being rate-limited.
-    pub(crate) fn record_connect(
+    pub fn record_connect(
         &mut self,
         job: &Job,
         outcome: ConnectOutcome,
@@ -372,21 +372,17 @@ impl Schedule {
 
     /// Makes each target that rate limiting has slowed announce its interval again after its next
     /// probe.
-    pub(crate) fn repeat_slowed_intervals(&mut self) {
+    pub fn repeat_slowed_intervals(&mut self) {
         for slot in self.slots.iter_mut().flatten() {
             slot.probes_until_repeat = 0;
         }
     }
 
+    /// Like [`Schedule::finish`], for a caller that knows how the probe has failed.
     /// Marks a probe as finished, and schedules the target's next regular probe or an earlier
     /// recheck. Queues an event if rate limiting has changed the target's interval, or if the probe
     /// took so long that later ones must be skipped.
-    pub fn finish(&mut self, job: &Job, is_ok: bool, now: Mono) {
-        self.finish_with(job, if is_ok { Outcome::Success } else { Outcome::OtherFailure }, now);
-    }
-
-    /// Like [`Schedule::finish`], for a caller that knows how the probe has failed.
-    pub(crate) fn finish_with(&mut self, job: &Job, outcome: Outcome, now: Mono) {
+    pub fn finish(&mut self, job: &Job, outcome: Outcome, now: Mono) {
         let index = job.slot;
         let Some(slot) = &mut self.slots[index] else {
             return;
@@ -606,7 +602,7 @@ fn has_same_probe(a: &Arc<Target>, b: &Arc<Target>) -> bool {
         return true;
     }
     let mut adjusted = Target::clone(a);
-    Arc::make_mut(&mut adjusted.terms).recheck = b.recheck;
+    Arc::make_mut(&mut adjusted.settings).recheck = b.recheck;
     adjusted == **b
 }
 

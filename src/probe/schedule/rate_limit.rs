@@ -43,7 +43,7 @@ const PACED_MAX: Duration = Duration::from_secs(86_400);
 
 /// How a port responded to a probe's attempt to connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ConnectOutcome {
+pub enum ConnectOutcome {
     /// The port accepted the connection, or it is closed and the check expects it to be closed.
     Accepted,
     Refused,

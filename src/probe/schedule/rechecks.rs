@@ -12,7 +12,7 @@ const OUTAGE_WATCHED_FOR: Duration = Duration::from_secs(2 * 3600);
 
 /// What a probe has found, as far as it affects the time of the next one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     Success,
     /// The target didn't answer, or refused or dropped the connection.
     NoAnswer,

@@ -13,6 +13,10 @@ impl Schedule {
     }
 }
 
+pub(super) fn success_if(is_ok: bool) -> Outcome {
+    if is_ok { Outcome::Success } else { Outcome::OtherFailure }
+}
+
 fn target(name: &str, interval_ms: u64) -> Target {
     let interval = Duration::from_millis(interval_ms);
     let (name, address) = (name.parse().unwrap(), "127.0.0.1:80".parse().unwrap());
@@ -31,7 +35,7 @@ fn on_grid(targets: Vec<Target>) -> Schedule {
     let mut schedule = schedule(targets);
     for _ in 0..schedule.count() {
         let job = take(&mut schedule);
-        schedule.finish(&job, true, job.due);
+        schedule.finish(&job, Outcome::Success, job.due);
     }
     schedule
 }
@@ -62,7 +66,7 @@ fn probes_stay_on_the_grid_however_long_they_take() {
     for tick in 0..100 {
         let job = take(&mut schedule);
         assert_eq!(job.due.0, first.0 + tick * S);
-        schedule.finish(&job, true, Mono(job.due.0 + (tick % 7) * 100 * MS + 3));
+        schedule.finish(&job, Outcome::Success, Mono(job.due.0 + (tick % 7) * 100 * MS + 3));
         assert_eq!(skipped(&mut schedule), None);
     }
 }
@@ -82,10 +86,10 @@ fn first_probes_come_early_and_many_are_spread() {
         let phase = slot(&schedule, name).phase;
         let first = take(&mut schedule);
         assert!(first.due.0 <= 500 * MS, "{name}");
-        schedule.finish(&first, true, first.due);
+        schedule.finish(&first, Outcome::Success, first.due);
         let second = take(&mut schedule);
         assert_eq!(second.due, phase, "{name}");
-        schedule.finish(&second, true, second.due);
+        schedule.finish(&second, Outcome::Success, second.due);
         assert_eq!(take(&mut schedule).due.0, phase.0 + 600 * S, "{name}");
     }
 }
@@ -116,7 +120,7 @@ fn ticks_missed_during_a_long_probe_are_skipped_and_counted() {
     ] {
         let mut schedule = on_grid(vec![target("web", 1000)]);
         let job = take(&mut schedule);
-        schedule.finish(&job, true, Mono(job.due.0 + took * MS));
+        schedule.finish(&job, Outcome::Success, Mono(job.due.0 + took * MS));
         let expected = (count > 0).then_some((count, SkipReason::Busy));
         assert_eq!(skipped(&mut schedule), expected, "took {took} ms");
         assert_eq!(take(&mut schedule).due.0, job.due.0 + distance * S, "took {took} ms");
@@ -184,7 +188,7 @@ fn probed_at(results: &[bool], took_ms: u64) -> Vec<f64> {
     let start = schedule.next_at().unwrap();
     let probe = |answered: &bool| {
         let job = take(&mut schedule);
-        schedule.finish(&job, *answered, job.due.after(Duration::from_millis(took_ms)));
+        schedule.finish(&job, success_if(*answered), job.due.after(Duration::from_millis(took_ms)));
         job.due.since(start).as_secs_f64()
     };
     results.iter().map(probe).collect()
@@ -251,13 +255,13 @@ fn when_nothing_answers_other_hosts_are_probed_soon() {
     assert_eq!(due, [0, 200, 400]);
     // Afterwards they are on their grid again, and probed once a tick.
     for job in &probed {
-        schedule.finish(job, true, job.due);
+        schedule.finish(job, Outcome::Success, job.due);
     }
     let mut ticks = Vec::new();
     while ticks.len() < 20 {
         let due = schedule.next_at().unwrap();
         if let Some(job) = schedule.take_due(due, SkipReason::Workers) {
-            schedule.finish(&job, true, job.due);
+            schedule.finish(&job, Outcome::Success, job.due);
             ticks.push((due.0 / S, job.target.name.clone()));
         }
     }
@@ -293,7 +297,7 @@ fn limited(targets: &[Target], away_s: u64, has_limit: bool) -> (Vec<String>, us
         out[job.slot].push(if accepted { '+' } else { 'x' });
         let outcome = if accepted { ConnectOutcome::Accepted } else { ConnectOutcome::Refused };
         schedule.record_connect(&job, outcome, tries, at);
-        schedule.finish(&job, accepted, at);
+        schedule.finish(&job, success_if(accepted), at);
     }
     let told = schedule.take_events().into_iter().filter_map(|event| match event {
         Body::Began { interval, .. } => Some(interval.as_secs()),
@@ -343,7 +347,7 @@ fn next_two_returns_the_two_earliest_due_times() {
         due.sort();
         assert_eq!(schedule.next_two().collect::<Vec<_>>(), due[..2]);
         let job = take(&mut schedule);
-        schedule.finish(&job, true, job.due);
+        schedule.finish(&job, Outcome::Success, job.due);
     }
     assert_eq!(Schedule::default().next_two().count(), 0);
 }
@@ -374,7 +378,7 @@ fn probe_port(targets: &[Target], mut accepts: impl FnMut(Mono) -> bool) -> Vec<
         let is_ok = accepted_try.is_some();
         let outcome = if is_ok { ConnectOutcome::Accepted } else { ConnectOutcome::Refused };
         schedule.record_connect(&job, outcome, accepted_try.unwrap_or(job.retries + 1), at);
-        schedule.finish(&job, is_ok, at);
+        schedule.finish(&job, success_if(is_ok), at);
         for event in schedule.take_events() {
             if let Body::Began { interval, .. } = event {
                 intervals[job.slot] = interval;
@@ -464,7 +468,7 @@ fn announcements(schedule: &mut Schedule, outcome: ConnectOutcome, until_s: u64)
     while let Some(at) = schedule.next_at().filter(|at| at.0 < until_s * S) {
         let Some(job) = schedule.take_due(at, SkipReason::Workers) else { continue };
         schedule.record_connect(&job, outcome, 1, at);
-        schedule.finish(&job, outcome == ConnectOutcome::Accepted, at);
+        schedule.finish(&job, success_if(outcome == ConnectOutcome::Accepted), at);
         let events = schedule.take_events().into_iter();
         seconds
             .extend(events.filter(|event| matches!(event, Body::Began { .. })).map(|_| at.0 / S));
@@ -497,7 +501,7 @@ fn the_end_of_an_outage_ends_only_the_pacing_that_it_has_triggered() {
         for _ in 0..5 {
             let job = take(&mut schedule);
             schedule.record_connect(&job, Accepted, 1, job.due);
-            schedule.finish(&job, true, job.due);
+            schedule.finish(&job, Outcome::Success, job.due);
         }
         announcements(&mut schedule, during, 15);
         schedule.resume_after_outage(Mono(since_s * S), Mono(15 * S));
@@ -506,7 +510,7 @@ fn the_end_of_an_outage_ends_only_the_pacing_that_it_has_triggered() {
         while let Some(at) = schedule.next_at().filter(|at| at.0 < 25 * S) {
             let Some(job) = schedule.take_due(at, SkipReason::Workers) else { continue };
             schedule.record_connect(&job, afterwards, 1, at);
-            schedule.finish(&job, afterwards == Accepted, at);
+            schedule.finish(&job, success_if(afterwards == Accepted), at);
             probes += 1;
         }
         assert!(expected.contains(&probes), "{what}: {probes}");

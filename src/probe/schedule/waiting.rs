@@ -14,7 +14,7 @@ use crate::model::{Mono, micros};
 
 /// What a probe needs beyond the minimum for its kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Demand {
+pub struct Demand {
     /// The number of `ping` processes that run next to the first.
     pub extra_echoes: u8,
     /// The size of the buffer for a large response body.
@@ -42,7 +42,7 @@ pub(super) type Queues = [[VecDeque<Job>; Resource::ALL.len()]; Class::SCHEDULED
 impl Schedule {
     /// Returns a probe that may start at `now`, and the cost that `ledger` has granted for it. Due
     /// probes that don't fit are queued. `reason` is as for [`Schedule::take_due`].
-    pub(crate) fn take_affordable(
+    pub fn take_affordable(
         &mut self,
         ledger: &mut Ledger,
         now: Mono,
@@ -72,7 +72,7 @@ impl Schedule {
     }
 
     /// Queues a probe that was abandoned because it needed `demand`, and `resource` was lacking.
-    pub(crate) fn retry_with(
+    pub fn retry_with(
         &mut self,
         ledger: &mut Ledger,
         mut job: Job,
@@ -88,14 +88,14 @@ impl Schedule {
     }
 
     /// Remembers what a finished probe needed, so that the target's next one starts with that.
-    pub(crate) fn record_demand(&mut self, job: &Job, demand: Demand) {
+    pub fn record_demand(&mut self, job: &Job, demand: Demand) {
         if let Some(slot) = &mut self.slots[job.slot] {
             slot.demand = demand;
         }
     }
 
     /// Returns the resource that the most urgent of the waiting probes lacks, if any is waiting.
-    pub(crate) fn shortage(&self) -> Option<Resource> {
+    pub fn shortage(&self) -> Option<Resource> {
         let index = self.waiting.as_flattened().iter().position(|queue| !queue.is_empty())?;
         Some(Resource::ALL[index % Resource::ALL.len()])
     }
@@ -108,7 +108,7 @@ impl Schedule {
     }
 
     /// Tells the ledger which queues are in use. Call this after [`Schedule::replace`].
-    pub(crate) fn report_waiting(&self, ledger: &mut Ledger) {
+    pub fn report_waiting(&self, ledger: &mut Ledger) {
         for (class, queues) in Class::SCHEDULED.into_iter().zip(&self.waiting) {
             for (resource, queue) in Resource::ALL.into_iter().zip(queues) {
                 ledger.set_waiting(class, resource, !queue.is_empty());
@@ -156,6 +156,7 @@ mod tests {
     use crate::model::budget::Limits;
     use crate::model::record::Body;
     use crate::model::{ProbeSettings, Recheck, Target};
+    use crate::probe::schedule::tests::success_if;
 
     const S: u64 = 1_000_000;
     const STEP: u64 = 10_000;
@@ -232,7 +233,11 @@ mod tests {
                 let (_, job, cost) = self.running.swap_remove(index);
                 self.ledger.release(job.class, cost);
                 if self.schedule.is_current(&job) {
-                    self.schedule.finish(&job, self.behaviours[&letter(&job)].is_ok, now);
+                    self.schedule.finish(
+                        &job,
+                        success_if(self.behaviours[&letter(&job)].is_ok),
+                        now,
+                    );
                 }
             }
             let cost_of = |job: &Job| {

@@ -19,7 +19,7 @@ const TARGETS_MAX: usize = 1_000;
 static TARGETS: Mutex<Vec<(Name, HostPort)>> = Mutex::new(Vec::new());
 
 /// Returns which cipher suites to offer in a probe's first TLS handshake.
-pub(crate) fn first_offer(target: &Target) -> Offer {
+pub fn first_offer(target: &Target) -> Offer {
     if target.script.has_tls() && lock(&TARGETS).iter().any(|entry| is_for(entry, target)) {
         Offer::Full
     } else {
@@ -29,7 +29,7 @@ pub(crate) fn first_offer(target: &Target) -> Offer {
 
 /// Remembers that `target` needs the full list of cipher suites, so that later probes offer that
 /// list in their first TLS handshake.
-pub(crate) fn remember(target: &Target) {
+pub fn remember(target: &Target) {
     let mut targets = lock(&TARGETS);
     if targets.len() == TARGETS_MAX {
         targets.remove(0);
@@ -39,7 +39,7 @@ pub(crate) fn remember(target: &Target) {
 
 /// Forgets that `target` needs the full list of cipher suites. Its later probes offer only the
 /// supported suites in their first TLS handshake.
-pub(crate) fn forget(target: &Target) {
+pub fn forget(target: &Target) {
     lock(&TARGETS).retain(|entry| !is_for(entry, target));
 }
 

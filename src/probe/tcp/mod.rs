@@ -10,14 +10,14 @@
 pub(crate) mod interactive;
 pub(crate) mod legacy_tls;
 pub(crate) mod open_connection;
-pub mod script_runner;
+pub(crate) mod script_runner;
 
 use std::io;
 use std::time::Duration;
 
-pub use crate::net::connection::{Connection, io_failure};
-pub use interactive::InteractiveConnection;
-pub use open_connection::OpenConnection;
+pub(crate) use crate::net::connection::{Connection, io_failure};
+pub(crate) use interactive::InteractiveConnection;
+pub(crate) use open_connection::OpenConnection;
 
 use super::{ProbeRequest, start_sample};
 use crate::base::units::AddressFilter;
@@ -140,7 +140,7 @@ fn repeat_after(
 ///
 /// If the server rejects the ciphers that this client implements, a second connection offers all
 /// ciphers. This distinguishes a server that works for other clients from one that is broken.
-pub fn probe_once(
+pub(crate) fn probe_once(
     resolver: &Resolver,
     reach: &AddressFilter,
     target: &Target,

@@ -56,7 +56,7 @@ pub struct OpenConnection {
     stage: CloseStage,
     drained: usize,
     /// The number of bytes after which the connection is dropped instead of being drained further.
-    pub(crate) drain_limit: usize,
+    pub drain_limit: usize,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -73,17 +73,13 @@ enum CloseStage {
 
 /// Closes a connection that is not needed, because another address of the same host connected
 /// first.
-pub(crate) fn close_unused(stream: TcpStream, addr: SocketAddr, connect_time: Duration) {
+pub fn close_unused(stream: TcpStream, addr: SocketAddr, connect_time: Duration) {
     let connection = Connection::new(TimedStream::new(stream, clock::mono()));
     OpenConnection::new(connection, addr, connect_time).allow_greeting().close(4 * CLOSE_WAIT);
 }
 
 impl OpenConnection {
-    pub(crate) fn new(
-        connection: Connection,
-        addr: SocketAddr,
-        connect_time: Duration,
-    ) -> OpenConnection {
+    pub fn new(connection: Connection, addr: SocketAddr, connect_time: Duration) -> OpenConnection {
         OpenConnection {
             connection: Box::new(connection),
             addr,
@@ -108,7 +104,7 @@ impl OpenConnection {
 
     /// Keeps this side open for as long as the server is sending. A proxy would take an earlier
     /// shutdown for a client that has left, and reset its own connection to the application.
-    pub(crate) fn let_server_finish(&mut self) {
+    pub fn let_server_finish(&mut self) {
         self.stage = CloseStage::Response;
     }
 

@@ -4,7 +4,7 @@ use super::*;
 
 impl Fleet {
     /// Checks that every history contains what its agent sent, and returns the number of records.
-    pub fn check_final_state(&mut self) -> Result<u64, String> {
+    pub(crate) fn check_final_state(&mut self) -> Result<u64, String> {
         let mut records = 0;
         for m in 0..self.managers.len() {
             let dir = self.managers[m].dir.clone();

@@ -80,7 +80,7 @@ impl Counts {
 impl Fleet {
     /// Checks that manager `m` has stored each agent's results once, from their first connection
     /// on. A result may be missing only if a fault has lost it, or its run accounts for it.
-    pub fn check_stored_results(
+    pub(crate) fn check_stored_results(
         &self,
         m: usize,
         mut stored: BTreeMap<Epoch, Counts>,

@@ -21,7 +21,7 @@ const SETTLED_US: u64 = 30_000_000;
 impl Fleet {
     /// Checks that boards show the latest results promptly, even while a manager's disk fails or is
     /// slow.
-    pub fn check_boards(&self) -> CheckResult {
+    pub(crate) fn check_boards(&self) -> CheckResult {
         let now = clock::mono();
         for (a, host) in self.agents.iter().enumerate().filter(|(_, host)| host.program.is_some()) {
             let made = &self.truth.agents[a].made;
@@ -70,7 +70,7 @@ impl Fleet {
 
     /// Checks that a manager with a working disk acknowledges records soon, if its connection has
     /// been quick for a while. This holds even while the agent's disk fails.
-    pub fn check_acknowledgements(&self) -> CheckResult {
+    pub(crate) fn check_acknowledgements(&self) -> CheckResult {
         let now = clock::mono();
         for (a, host) in self.agents.iter().enumerate() {
             let Some(agent) = &host.program else { continue };

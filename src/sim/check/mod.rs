@@ -279,7 +279,8 @@ impl Truth {
             let secret_hashes = self.secrets.iter().map(|secret| Some(SecretHash::of(secret)));
             for secret_hash in secret_hashes.chain([None]) {
                 for target in targets.iter_mut() {
-                    if let Some(job) = Arc::make_mut(&mut target.terms).kind.check_in_settings() {
+                    if let Some(job) = Arc::make_mut(&mut target.settings).kind.check_in_settings()
+                    {
                         *job.secret_hash = secret_hash;
                     }
                 }
@@ -667,7 +668,7 @@ fn segment_start(file: &Path) -> Option<(Epoch, u64)> {
 impl Fleet {
     /// Checks that no agent has lost or deleted records that one of its managers may lack, and that
     /// each uses a whole configuration.
-    pub fn check_agents(&mut self) -> CheckResult {
+    pub(crate) fn check_agents(&mut self) -> CheckResult {
         for (a, host) in self.agents.iter().enumerate() {
             let Some(agent) = &host.program else { continue };
             let truth = &self.truth.agents[a];
@@ -719,7 +720,7 @@ impl Fleet {
     }
 
     /// Checks, before manager `m` starts, that its disk has everything that it has acknowledged.
-    pub fn check_histories(&mut self, m: usize) -> CheckResult {
+    pub(crate) fn check_histories(&mut self, m: usize) -> CheckResult {
         let last = stored_last(&self.managers[m].dir)?;
         let lost = &self.truth.managers[m].lost;
         for ((_, epoch), acked) in self.truth.acked.iter().filter(|((of, _), _)| *of == m) {
@@ -736,7 +737,7 @@ impl Fleet {
 
     /// Checks, just after manager `m` has started, that its receivers are not ahead of the saved
     /// outages. They would skip the next outages, which get numbers that they regard as reported.
-    pub fn check_outage_numbers(&self, m: usize) -> CheckResult {
+    pub(crate) fn check_outage_numbers(&self, m: usize) -> CheckResult {
         let host = &self.managers[m];
         let saved_number = |file: &str| {
             let text = files::read_bounded(&host.dir.join(file), 1 << 24).ok()?;
@@ -755,12 +756,12 @@ impl Fleet {
 
     /// Whether the fleet has recovered: all agents are connected and configured, and all their
     /// records are fetched.
-    pub fn has_recovered(&self) -> bool {
+    pub(crate) fn has_recovered(&self) -> bool {
         self.recovery_problems().next().is_none()
     }
 
     /// Describes how the fleet has not recovered yet.
-    pub fn describe_recovery(&self) -> String {
+    pub(crate) fn describe_recovery(&self) -> String {
         let all: Vec<String> = self.recovery_problems().collect();
         format!("in a calm: {}", all.join("; "))
     }
@@ -780,7 +781,7 @@ impl Fleet {
     }
 
     /// Returns the targets whose recovery has to wait, each with its manager.
-    pub fn damped_targets(&self) -> Vec<(usize, Name)> {
+    pub(crate) fn damped_targets(&self) -> Vec<(usize, Name)> {
         let mut damped = Vec::new();
         for (m, host) in self.managers.iter().enumerate() {
             host.enter();
@@ -791,7 +792,7 @@ impl Fleet {
     }
 
     /// Returns whether a target is down, and still reported as up because its outage is a repeat.
-    pub fn has_unannounced_repeat(&self) -> bool {
+    pub(crate) fn has_unannounced_repeat(&self) -> bool {
         self.managers.iter().zip(&self.truth.managers).any(|(host, truth)| {
             host.enter();
             host.program.iter().any(|manager| {
@@ -812,7 +813,7 @@ impl Fleet {
     }
 
     /// Returns whether a target that is down still has time to return after its dependency's outage.
-    pub fn has_target_in_grace(&self) -> bool {
+    pub(crate) fn has_target_in_grace(&self) -> bool {
         self.managers.iter().any(|host| {
             host.enter();
             let Some(manager) = &host.program else { return false };
@@ -831,7 +832,7 @@ impl Fleet {
 
     /// Checks that each manager has the right states, and has sent the right alerts. Those of the
     /// targets that were `damped` a moment ago may still be on their way.
-    pub fn check_calm(&mut self, damped: &[(usize, Name)]) -> CheckResult {
+    pub(crate) fn check_calm(&mut self, damped: &[(usize, Name)]) -> CheckResult {
         self.check_agents()?;
         self.truth.times.recovered();
         self.truth.has_lost_check_in = false;

@@ -46,7 +46,7 @@ pub struct SimAgent {
 /// A probe's duration and, if it fails, the reason.
 pub type Finding = (Duration, Option<FailureKind>);
 /// A [`Finding`], and how long connecting took if the result records that.
-pub(crate) type TimedFinding = (Finding, Option<Duration>);
+pub type TimedFinding = (Finding, Option<Duration>);
 
 impl SimAgent {
     /// Starts an agent on the data in `dir`, with the given spool limit.
@@ -55,7 +55,7 @@ impl SimAgent {
     }
 
     /// Like [`SimAgent::start`], with the given value of `--flush`.
-    pub(crate) fn start_with_flush(
+    pub fn start_with_flush(
         dir: &Path,
         name: &Name,
         spool_limit: u64,
@@ -114,11 +114,6 @@ impl SimAgent {
         self.agent.recorder.spool.disk_error().is_some()
     }
 
-    /// Returns the size of the spool in bytes.
-    pub fn bytes(&self) -> u64 {
-        self.agent.recorder.spool.bytes()
-    }
-
     /// Returns the content of the active configuration, if any.
     pub fn config(&self) -> Option<crate::model::ContentHash> {
         lock(&self.agent.config).revision.as_ref().map(|r| r.hash)
@@ -156,7 +151,7 @@ impl SimAgent {
     }
 
     /// Records an exchange with the manager at `ip` that is not part of a session.
-    pub(crate) fn record_contact(&self, ip: IpAddr, contact: Contact) {
+    pub fn record_contact(&self, ip: IpAddr, contact: Contact) {
         self.agent.prober.record_contact(ip, contact);
     }
 
@@ -167,7 +162,7 @@ impl SimAgent {
 
     /// Runs the work that is due, using `probe` to simulate each probe and `ping` for each reference
     /// ping. Returns the recorded results.
-    pub(crate) fn step_with_pings(
+    pub fn step_with_pings(
         &mut self,
         mut probe: impl FnMut(&Target) -> Finding,
         ping: impl FnMut(&HopPing) -> HopReply,
@@ -181,7 +176,7 @@ impl SimAgent {
     }
 
     /// Like [`SimAgent::step_with_pings`], for probes that may fail after they have connected.
-    pub(crate) fn step_with_connect_times(
+    pub fn step_with_connect_times(
         &mut self,
         mut probe: impl FnMut(&Target) -> TimedFinding,
         mut ping: impl FnMut(&HopPing) -> HopReply,
@@ -219,7 +214,7 @@ impl SimAgent {
     }
 
     /// Runs the work of the spool's threads that is due.
-    pub(crate) fn write_spool(&self) {
+    pub fn write_spool(&self) {
         let spool = &self.agent.recorder.spool;
         while spool.due().is_some_and(|at| at <= clock::mono()) {
             spool.turn();
@@ -327,7 +322,7 @@ pub struct SimSession {
 
 impl SimSession {
     /// Makes this a session with a manager that takes blank keepalives. Call it before any output.
-    pub(crate) fn with_blanks(self) -> SimSession {
+    pub fn with_blanks(self) -> SimSession {
         SimSession { sender: Sender::new(Arc::clone(&self.session), true), ..self }
     }
 

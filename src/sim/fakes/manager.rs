@@ -130,11 +130,11 @@ impl SimManager {
         for (since, until) in [(0, 1), (0, now.0), (0, Wall::LAST.0), (now.0 - 1, now.0)] {
             let (since, until) = (Wall(since), Wall(until));
             let report = report::run(data, &fleet, since, until).unwrap();
-            output_bytes += report.json().len() + report.text().len();
+            output_bytes += report.json().len() + report.text(usize::MAX).len();
             output_bytes += export::exported_bytes(data, Span { from: since, until });
         }
         let audit = audit::run(data).unwrap();
-        assert!(audit.ok(), "{}", audit.text());
+        assert!(audit.ok(), "{}", audit.text(&[]));
         let snapshot = self.core.board().snapshot(now);
         output_bytes +=
             json::status(&snapshot, &[], &[]).len() + tables(&snapshot, &[], &[], 80).len();
@@ -156,7 +156,13 @@ impl SimManager {
     pub fn shown(&self, paths: &[String]) -> (Vec<Outage>, Vec<String>) {
         let trends = Trends::of(&self.core);
         let window = Span { from: Wall(0), until: self.now() };
-        let outages = trends.lock_data().past.outages(window, &Default::default(), |_| true);
+        let outages = trends.lock_data().past.newest_outages(
+            usize::MAX,
+            window,
+            &Default::default(),
+            &|_| true,
+            &|_, _| true,
+        );
         (
             outages,
             paths.iter().map(|path| web::simulated::look(&self.core, &trends, path)).collect(),
@@ -317,7 +323,7 @@ impl SimManager {
     }
 
     /// Returns whether the alert for `subject` waits because of this `rule`.
-    pub(crate) fn is_held_by(&self, subject: &Subject, rule: Rule) -> bool {
+    pub fn is_held_by(&self, subject: &Subject, rule: Rule) -> bool {
         let board = self.core.board();
         let view = BoardView { board: &board, now: self.core.now() };
         view.verdict(subject, &Selection::default()).is_held_by(rule)
@@ -349,5 +355,12 @@ impl SimManager {
             (cursor < range.last).then(|| format!("{range:?} to fetch after {cursor}"))
         });
         lacking.reduce(|all, next| format!("{all}, {next}"))
+    }
+}
+
+impl crate::manager::board::Board {
+    /// Returns a snapshot of what was measured.
+    pub fn snapshot(&self, now: Wall) -> crate::manager::board::Snapshot {
+        self.snapshot_for(crate::manager::board::Perspective::Measured, now)
     }
 }

@@ -44,7 +44,7 @@ fn rule(name: &str, url: &str) -> AlertRule {
         name: name.parse().unwrap(),
         on: EventKind::ALL.to_vec(),
         targets: vec!["*".parse().unwrap()],
-        way: DeliveryMethod::Webhook { url: url.parse().unwrap(), body: PayloadFormat::Json },
+        method: DeliveryMethod::Webhook { url: url.parse().unwrap(), body: PayloadFormat::Json },
         headers: Vec::new(),
         proxy: None,
         timeout: Duration::from_secs(30),
@@ -68,7 +68,7 @@ fn the_board_is_saved_before_what_a_receiver_was_notified_of() {
     let running =
         Running::load(&manager, rule("ops", "http://127.0.0.1:9/"), Selection::default()).unwrap();
     manager.notice("something new".to_string());
-    lock(&running.receiver).move_times(0);
+    lock(&running.receiver).follow_clock_step(ClockStep { since: Wall(0), by_ms: 0 });
     // The first turn writes the receiver's file. The manager may be killed after it.
     running.turn(&manager, |_, _| Ok(Receipt::default()));
     assert!(files::exists(running.file.path()));
@@ -125,7 +125,7 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
             receivers.observe(&name, &BoardView { board: &board, now: manager.now() });
             for running in receivers.running().into_values() {
                 let mut send = |rule: &AlertRule, Attempt { message, .. }: &Attempt| {
-                    let DeliveryMethod::Webhook { url, .. } = &rule.way else { unreachable!() };
+                    let DeliveryMethod::Webhook { url, .. } = &rule.method else { unreachable!() };
                     if url.source().ends_with("gone") {
                         return Err(DeliveryError {
                             error: Error::new("gone"),

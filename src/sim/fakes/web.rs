@@ -10,7 +10,7 @@ pub(in crate::manager) fn look(core: &Arc<Core>, trends: &Arc<Trends>, path: &st
 /// Returns the response body for `path` from an existing web interface, with its caches.
 pub(super) fn ask(web: &Arc<Web>, path: &str) -> String {
     let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n");
-    let request = Request::parse(request.as_bytes()).unwrap();
+    let request = crate::net::http::request::tests::parse(request.as_bytes()).unwrap();
     match answer(web, &request) {
         Ok(Answer::Whole(reply)) => String::from_utf8(reply.body).expect("text"),
         Ok(Answer::Events(_)) => panic!("{path}: events"),
@@ -23,7 +23,7 @@ pub(super) fn ask_with_token(web: &Arc<Web>, path: &str, token: Option<&str>) ->
     let header = token.map_or(String::new(), |token| format!("Authorization: Bearer {token}\r\n"));
     let request =
         format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nAccept: text/html\r\n{header}\r\n");
-    let request = Request::parse(request.as_bytes()).unwrap();
+    let request = crate::net::http::request::tests::parse(request.as_bytes()).unwrap();
     match answer(web, &request) {
         Ok(Answer::Whole(reply)) => reply,
         Ok(Answer::Events(_)) => panic!("{path}: events"),

@@ -104,7 +104,7 @@ fn a_report_says_which_devices_were_only_starting() {
             from: second(seconds.start),
             until: second(seconds.end),
         });
-        let text = Site::new(&World::office(faults.into()), 1).run().report.text();
+        let text = Site::new(&World::office(faults.into()), 1).run().report.text(usize::MAX);
         assert_eq!(text.contains("while the site was starting up"), is_starting, "{text}");
     }
 }

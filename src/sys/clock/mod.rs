@@ -3,7 +3,7 @@
 //! No other module accesses these directly; other logic takes the time as an argument. Tests can
 //! replace all three with a per-thread simulation.
 
-pub mod steady;
+pub(crate) mod steady;
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::OnceLock;
@@ -41,7 +41,7 @@ pub fn sleep(d: Duration) {
 ///
 /// They come from std's randomly seeded hasher, which is good enough for uniqueness but must not be
 /// used for secrets.
-pub fn random() -> u64 {
+pub(crate) fn random() -> u64 {
     #[cfg(test)]
     if let Some(number) = simulated::random() {
         return number;
@@ -51,4 +51,4 @@ pub fn random() -> u64 {
 
 #[cfg(test)]
 #[path = "../../sim/fakes/clock.rs"]
-pub mod simulated;
+pub(crate) mod simulated;

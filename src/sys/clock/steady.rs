@@ -102,7 +102,7 @@ impl SteadyClock {
     }
 
     /// Returns when this clock was created or last stepped, or `None` while it is obviously unset.
-    pub(crate) fn set_at(&self) -> Option<Wall> {
+    pub fn set_at(&self) -> Option<Wall> {
         self.set_at
     }
 

@@ -40,7 +40,7 @@ static WINDOWS_ROOTS: LazyLock<Vec<Vec<u8>>> = LazyLock::new(windows_roots::load
 
 /// Returns the CA certificates that the system stores outside of files. The list is empty except on
 /// Windows.
-pub(crate) fn system_roots() -> &'static [Vec<u8>] {
+pub fn system_roots() -> &'static [Vec<u8>] {
     if cfg!(windows) { &WINDOWS_ROOTS } else { &[] }
 }
 
@@ -58,7 +58,7 @@ pub fn trust_store_paths() -> Vec<(PathBuf, Option<SystemTime>)> {
 }
 
 /// If an environment variable keeps the system's CAs from being trusted, says so, with the remedy.
-pub(crate) fn describe_override() -> Option<String> {
+pub fn describe_override() -> Option<String> {
     let variable =
         ["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().find(|name| non_empty_var(name).is_some())?;
     let bundle = CA_BUNDLES.iter().map(Path::new).find(|file| cfg!(unix) && file.exists());

@@ -20,13 +20,13 @@ use crate::sys::child_process;
 
 /// The permissions of users other than a file's owner and group: the last octal digit of its mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct OthersAccess(pub(crate) u8);
+pub struct OthersAccess(pub u8);
 
 impl OthersAccess {
-    pub(crate) const NONE: OthersAccess = OthersAccess(0);
+    pub const NONE: OthersAccess = OthersAccess(0);
 
     /// Returns [`OthersAccess::NONE`] for a missing file, and on systems without modes.
-    pub(crate) fn of(path: &Path) -> OthersAccess {
+    pub fn of(path: &Path) -> OthersAccess {
         match fs::metadata(path) {
             #[cfg(unix)]
             Ok(metadata) => {
@@ -36,21 +36,21 @@ impl OthersAccess {
         }
     }
 
-    pub(crate) fn can_read(self) -> bool {
+    pub fn can_read(self) -> bool {
         self.0 & 0o4 != 0
     }
 }
 
 /// The user and group that a file belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Account {
-    pub(crate) uid: u32,
-    pub(crate) gid: u32,
+pub struct Account {
+    pub uid: u32,
+    pub gid: u32,
 }
 
 impl Account {
     /// Returns `None` for a missing file, and on systems without such IDs.
-    pub(crate) fn owning(path: &Path) -> Option<Account> {
+    pub fn owning(path: &Path) -> Option<Account> {
         match fs::metadata(path) {
             #[cfg(unix)]
             Ok(metadata) => {
@@ -64,7 +64,7 @@ impl Account {
 
 /// Returns whether a file has an access control list. The standard library can't read one, so this
 /// looks for the `+` with which `ls` marks it.
-pub(crate) fn has_acl(path: &Path) -> bool {
+pub fn has_acl(path: &Path) -> bool {
     let list = || child_process::output("ls", &[Path::new("-ldnL"), Path::new("--"), path]);
     cfg!(unix) && path.exists() && list().is_some_and(|line| line.get(10..11) == Some("+"))
 }
@@ -72,14 +72,9 @@ pub(crate) fn has_acl(path: &Path) -> bool {
 /// Atomically replaces a user's file with `after`, provided that it still contains `before`.
 ///
 /// Returns `false` if the file has changed, so concurrent edits cannot overwrite each other. A
-/// missing file counts as empty. An existing file keeps its permissions.
-pub fn replace_if_unchanged(path: &Path, before: &[u8], after: &[u8]) -> Result<bool> {
-    compare_and_replace(path, before, after, None)
-}
-
-/// Like [`replace_if_unchanged`], but also sets the access of `others`, if given. A new file is then
-/// closed to its group too.
-pub(crate) fn compare_and_replace(
+/// missing file counts as empty. An existing file keeps its permissions, unless `others` sets the
+/// access of other users. A new file is then closed to its group too.
+pub fn compare_and_replace(
     path: &Path,
     before: &[u8],
     after: &[u8],
@@ -164,7 +159,7 @@ mod tests {
         for file in others.iter().chain(&leftovers) {
             fs::write(file, "secret").unwrap();
         }
-        assert_eq!(replace_if_unchanged(&path, b"", b"new"), Ok(true));
+        assert_eq!(compare_and_replace(&path, b"", b"new", None), Ok(true));
         assert!(others.iter().all(|file| file.exists()));
         assert!(!leftovers.iter().any(|file| file.exists()));
     }
@@ -196,7 +191,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let link = dir.path().join("link");
         std::os::unix::fs::symlink("gone", &link).unwrap();
-        let error = replace_if_unchanged(&link, b"", b"new").unwrap_err().to_string();
+        let error = compare_and_replace(&link, b"", b"new", None).unwrap_err().to_string();
         assert!(error.ends_with("it is a symlink to gone: no such file or directory"), "{error}");
     }
 }

@@ -9,7 +9,7 @@ use super::procfs::{read_text, whole_number};
 use crate::model::budget::Limits;
 use crate::sys::child_process;
 
-pub(crate) fn process_limits() -> Limits {
+pub fn process_limits() -> Limits {
     if cfg!(any(target_os = "linux", target_os = "android")) {
         return linux_limits(&read_text);
     }

@@ -14,8 +14,7 @@ use crate::base::crypto::base64_encode;
 use crate::base::error::{Context, Error, Result, tidy_os_message};
 use crate::base::units::format_size;
 use crate::model::Wall;
-use crate::sys::clock;
-use crate::sys::log;
+use crate::sys::{clock, log};
 
 pub mod ca_store;
 #[cfg(not(test))]
@@ -32,27 +31,26 @@ mod state_file;
 mod temp_dir;
 mod token;
 mod windows_roots;
-pub(crate) mod zoneinfo;
+pub mod zoneinfo;
 
 use disk::FileMode;
 
 pub use disk::FileMetadata as Stamp;
-pub use edit::replace_if_unchanged;
-pub(crate) use edit::{Account, OthersAccess, compare_and_replace, has_acl};
+pub use edit::{Account, OthersAccess, compare_and_replace, has_acl};
 pub use identity::load_or_create_identity;
-pub(crate) use limits::process_limits;
+pub use limits::process_limits;
 pub use lock::{CONTROL_SOCKET, DirLock, is_locked, lock, still_locks, try_lock};
 pub use mount_watch::{check_dir_identity, watch_data_dir};
-pub use procfs::{boot_id, open_files_limit, uptime_ms, write_process_metrics};
-pub(crate) use run_as_owner::is_root;
+pub use procfs::{boot_id, uptime_ms, write_process_metrics};
+pub use run_as_owner::is_root;
 pub use run_as_owner::{FileOperation, Owner, command_line_with, handle_delegation, is_trusted};
-pub(crate) use secret::read_private;
+pub use secret::read_private;
 pub use secret::{KeyFile, KeyHolder, random_secret, read_keys, write_keys};
-pub(crate) use state_file::StateFile;
+pub use state_file::StateFile;
 pub use temp_dir::TempDir;
 #[cfg(test)]
-pub(crate) use token::write_password;
-pub(crate) use token::{STORE_SECRET, read_password, token_instructions};
+pub use token::write_password;
+pub use token::{STORE_SECRET, read_password, token_instructions};
 pub use token::{read_token, read_url};
 
 /// Reads a whole file. Fails if it is larger than `max` bytes, without reading the excess.
@@ -131,7 +129,7 @@ pub fn write_unsynced(path: &Path, bytes: &[u8]) -> Result<()> {
 
 /// Returns the file that a write to `path` replaces: its target if it is a symlink, and otherwise
 /// `path` itself. Fails for a link that leads nowhere or belongs to an untrusted user.
-pub(crate) fn resolve_link(path: &Path) -> io::Result<PathBuf> {
+pub fn resolve_link(path: &Path) -> io::Result<PathBuf> {
     let Ok(target) = fs::read_link(path) else { return Ok(path.to_path_buf()) };
     let resolved = fs::canonicalize(path).map_err(|cause| {
         let cause = tidy_os_message(&cause.to_string());

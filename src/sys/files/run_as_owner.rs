@@ -18,14 +18,13 @@ use std::path::{Path, PathBuf, absolute};
 use std::process::{Child, Command, Stdio, exit};
 
 use crate::base::error::{Context, Error, ErrorKind, Result, tidy_os_message};
-use crate::base::hint;
-use crate::base::text;
+use crate::base::{hint, text};
 use crate::sys::terminal::{self, RELAYED_COLUMNS};
 use crate::sys::threads::{self, STACK_BYTES, Thread};
 
 #[cfg(not(unix))]
 use non_unix as system;
-pub(crate) use system::is_root;
+pub use system::is_root;
 pub use system::is_trusted;
 #[cfg(unix)]
 use unix as system;
@@ -275,7 +274,7 @@ mod unix {
         Ok(File::from(OwnedFd::from(socket)).metadata()?.uid())
     }
 
-    pub(crate) fn is_root() -> bool {
+    pub fn is_root() -> bool {
         uid().is_ok_and(|uid| uid == 0)
     }
 
@@ -391,7 +390,7 @@ mod unix {
 mod non_unix {
     use super::*;
 
-    pub(crate) fn is_root() -> bool {
+    pub fn is_root() -> bool {
         false
     }
 

@@ -29,7 +29,7 @@ const EARLIER_BAD_MAX: usize = 5;
 
 /// A file in a data directory that only tcpmon writes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct StateFile {
+pub struct StateFile {
     path: PathBuf,
     /// What the file should contain, such as "a list of runs". The log shows this instead of the
     /// parser's error, which could quote a secret.

@@ -83,7 +83,7 @@ fn replacing_keeps_links_and_saving_also_keeps_the_mode() {
     fs::write(&real, b"old").unwrap();
     fs::set_permissions(&real, fs::Permissions::from_mode(0o640)).unwrap();
     symlink("real", &link).unwrap();
-    let change = |path: &Path, text: &[u8]| replace_if_unchanged(path, b"old", text).map(drop);
+    let change = |path: &Path, text: &[u8]| compare_and_replace(path, b"old", text, None).map(drop);
     for (write, expected) in [(change as fn(&Path, &[u8]) -> _, 0o640), (replace, 0o600)] {
         write(&link, b"new").unwrap();
         assert!(fs::symlink_metadata(&link).unwrap().is_symlink());
@@ -101,7 +101,7 @@ fn a_file_that_others_have_changed_meanwhile_is_not_saved() {
         [("x", "1", false), ("", "1", true), ("", "2", false), ("12", "2", false), ("1", "2", true)]
     {
         assert_eq!(
-            replace_if_unchanged(&path, before.as_bytes(), after.as_bytes()),
+            compare_and_replace(&path, before.as_bytes(), after.as_bytes(), None),
             Ok(is_saved),
             "{before} {after}"
         );

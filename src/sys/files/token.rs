@@ -36,7 +36,7 @@ pub fn read_token(path: &Path) -> Result<String> {
 }
 
 /// Returns instructions for creating a token file that this process can read.
-pub(crate) fn token_instructions() -> String {
+pub fn token_instructions() -> String {
     let command = install_command("/proc/sys/kernel/random/uuid".as_ref(), "page.token".as_ref());
     let as_root = if std::env::var("STATE_DIRECTORY").is_ok() { "as root, " } else { "" };
     format!("to create a token file on Linux, {as_root}run {command}")
@@ -48,7 +48,7 @@ pub(crate) fn token_instructions() -> String {
 /// # Errors
 ///
 /// Fails like [`read_token`]. The message never includes the file's content.
-pub(crate) fn read_password(path: &Path) -> Result<Secret> {
+pub fn read_password(path: &Path) -> Result<Secret> {
     let bytes = read_private(path, "password file", PASSWORD_FILE_BYTES_MAX)?;
     let bytes = encoding::normalize(&bytes);
     let password = std::str::from_utf8(&bytes).unwrap_or_default().trim_end_matches('\n');
@@ -60,13 +60,13 @@ pub(crate) fn read_password(path: &Path) -> Result<Secret> {
 }
 
 /// Atomically writes a password to a file that only its owner can access.
-pub(crate) fn write_password(path: &Path, password: &[u8]) -> Result<()> {
+pub fn write_password(path: &Path, password: &[u8]) -> Result<()> {
     replace(path, &[password, b"\n"].concat())
 }
 
 /// Writes a secret as [`write_password`] does, but keeps an existing file. The output is `None` if that
 /// file holds another secret.
-pub(crate) const STORE_SECRET: FileOperation = FileOperation("@store-secret", |path, secret| {
+pub const STORE_SECRET: FileOperation = FileOperation("@store-secret", |path, secret| {
     if !exists(path) {
         write_password(path, secret)?;
     }

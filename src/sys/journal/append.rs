@@ -253,7 +253,7 @@ impl Appender {
             return Err(error).context(|| format!("write {}", path.display()));
         }
         let bytes = header_line.len() as u64;
-        let segment = Segment { path: path.clone(), base, last: base.last, bytes };
+        let segment = Segment { path: path.clone(), header: base, last: base.last, bytes };
         let file = Arc::new(file);
         self.open = Some(OpenSegment { file, path, bytes, durable_bytes: 0, fresh: true });
         Ok(segment)

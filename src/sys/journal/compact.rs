@@ -74,9 +74,9 @@ pub fn shrink(path: &Path, text: &str) -> Result<()> {
 /// original. Corrupt or missing records become gap records. See `compact` for the meaning of
 /// `in_flight` and `singles`.
 fn summarised(segment: &Segment, in_flight: &[InFlight], singles: u32) -> Result<String> {
-    let mut scanner = Scanner::open(&segment.path, segment.base.last + 1)?;
+    let mut scanner = Scanner::open(&segment.path, segment.header.last + 1)?;
     let mut compactor =
-        Compactor::new(&SegmentHeader { thinned: true, ..segment.base }, in_flight, singles);
+        Compactor::new(&SegmentHeader { thinned: true, ..segment.header }, in_flight, singles);
     scanner.for_each(|span, line| match line {
         Some(line) => compactor.add_line(span, line),
         None => {

@@ -151,7 +151,7 @@ impl Follower {
                 return Ok(false);
             };
             let path = segment.path.clone();
-            let preceding_seq = segment.base.last;
+            let preceding_seq = segment.header.last;
             // Open the file while holding the lock, so that no other thread deletes it first.
             match Scanner::open(&path, self.next.max(preceding_seq + 1)) {
                 Ok(scanner) => break (path, preceding_seq, scanner),

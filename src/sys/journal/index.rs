@@ -15,7 +15,7 @@ use crate::sys::journal::segment::{Item, Scanner, SegmentHeader, Totals};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Segment {
     pub path: PathBuf,
-    pub base: SegmentHeader,
+    pub header: SegmentHeader,
     /// The last sequence number in the segment. For an empty segment, this is one less than the
     /// number that its first record would have.
     pub last: u64,
@@ -27,11 +27,11 @@ impl Segment {
     /// may differ from the values in an index opened with [`Depth::Tails`], which are inferred
     /// without reading the records.
     pub fn end(&self) -> Result<SegmentHeader> {
-        let read = read_segment(&self.path, self.base, None, &mut Vec::new())?;
-        Ok(read.map_or(self.base, |(segment, totals)| SegmentHeader {
+        let read = read_segment(&self.path, self.header, None, &mut Vec::new())?;
+        Ok(read.map_or(self.header, |(segment, totals)| SegmentHeader {
             last: segment.last,
             totals,
-            ..self.base
+            ..self.header
         }))
     }
 
@@ -45,7 +45,7 @@ impl Segment {
             let mut scanner = Scanner::open(&self.path, seq)?;
             scanner.skip_to_last(tail_bytes).context(|| format!("read {}", self.path.display()))?;
             if let Item::Line(_, line) = scanner.item()? {
-                if self.base.thinned {
+                if self.header.thinned {
                     // Use `checksum_of`, which returns `None` for gap and summary records.
                     // Compaction may have added such records to this segment. They exist only on
                     // this host, so a peer has no checksums to compare with theirs.
@@ -72,7 +72,7 @@ pub struct EpochIndex {
 impl EpochIndex {
     /// Returns the first sequence number on disk.
     pub fn first(&self) -> u64 {
-        self.segments[0].base.last + 1
+        self.segments[0].header.last + 1
     }
 
     /// Returns the last sequence number on disk.
@@ -167,7 +167,7 @@ impl Index {
                 // Take the record counts from the segment that reaches the highest sequence number.
                 // Segments can overlap after a failed fsync, so that may not be the newest one.
                 let reaches_furthest = epoch_index.is_none_or(|e| e.last() <= segment.last);
-                let epoch = segment.base.epoch;
+                let epoch = segment.header.epoch;
                 index.add(segment);
                 if let Some(epoch_index) = index.epoch_mut(epoch).filter(|_| reaches_furthest) {
                     epoch_index.totals = totals;
@@ -228,7 +228,7 @@ impl Index {
     /// superseded after a write failure, when the new segment repeats the records that were not yet
     /// durable.
     pub fn add(&mut self, segment: Segment) {
-        let base = segment.base;
+        let base = segment.header;
         let SegmentHeader { epoch, order, .. } = base;
         let position = self.epochs.iter().rposition(|e| e.epoch == epoch).unwrap_or_else(|| {
             let position = self.epochs.partition_point(|e| (e.order, e.epoch) < (order, epoch));
@@ -237,7 +237,7 @@ impl Index {
             position
         });
         let epoch_index = &mut self.epochs[position];
-        let first_superseded = epoch_index.segments.partition_point(|s| s.base.last < base.last);
+        let first_superseded = epoch_index.segments.partition_point(|s| s.header.last < base.last);
         for old in
             epoch_index.segments.drain(first_superseded..).filter(|old| old.path != segment.path)
         {
@@ -261,7 +261,7 @@ impl Index {
     /// Records that the segment at `path` was truncated after sequence number `last`.
     pub fn shorten(&mut self, path: &Path, last: u64) {
         if let Some(segment) = self.segment_at(path).filter(|s| s.last > last) {
-            segment.last = last.max(segment.base.last);
+            segment.last = last.max(segment.header.last);
         }
     }
 
@@ -282,8 +282,8 @@ impl Index {
     /// contains it, returns the first segment after `seq` or, failing that, the newest segment.
     pub fn locate(&self, epoch: Epoch, seq: u64) -> Option<&Segment> {
         let segments = &self.epoch(epoch)?.segments;
-        let containing = segments.iter().rfind(|s| s.base.last < seq && seq <= s.last);
-        containing.or_else(|| segments.iter().find(|s| s.base.last >= seq)).or(segments.last())
+        let containing = segments.iter().rfind(|s| s.header.last < seq && seq <= s.last);
+        containing.or_else(|| segments.iter().find(|s| s.header.last >= seq)).or(segments.last())
     }
 
     /// Deletes the segment files of `epoch` that end at or before sequence number `through`. The
@@ -310,13 +310,13 @@ impl Index {
     pub fn oldest_uncompacted(&self, live: Option<Epoch>) -> Option<&Segment> {
         self.epochs().find_map(|epoch| {
             let closed_count = epoch.segments.len() - usize::from(live == Some(epoch.epoch));
-            epoch.segments[..closed_count].iter().find(|segment| !segment.base.thinned)
+            epoch.segments[..closed_count].iter().find(|segment| !segment.header.thinned)
         })
     }
 
     /// Returns whether uncompacted segments account for more than half of the disk usage.
     pub fn is_mostly_uncompacted(&self) -> bool {
-        let whole = self.segments().filter(|segment| !segment.base.thinned);
+        let whole = self.segments().filter(|segment| !segment.header.thinned);
         whole.map(|segment| segment.bytes).sum::<u64>() > self.bytes() / 2
     }
 
@@ -327,9 +327,9 @@ impl Index {
     /// Each point is returned as an empty `InFlight` range, because compaction never merges records
     /// across the ends of such a range.
     pub fn edges_in(&self, segment: &Segment) -> Vec<InFlight> {
-        let all = self.epoch(segment.base.epoch).map_or(&[][..], |epoch| &epoch.segments);
-        let edges = all.iter().flat_map(|other| [other.base.last, other.last]);
-        let within = edges.filter(|edge| segment.base.last < *edge && *edge < segment.last);
+        let all = self.epoch(segment.header.epoch).map_or(&[][..], |epoch| &epoch.segments);
+        let edges = all.iter().flat_map(|other| [other.header.last, other.last]);
+        let within = edges.filter(|edge| segment.header.last < *edge && *edge < segment.last);
         within.map(|edge| InFlight { acknowledged: edge, sent: edge }).collect()
     }
 
@@ -341,7 +341,7 @@ impl Index {
             // compaction recreated it.
             return remove(&thinned.path);
         };
-        segment.base.thinned = true;
+        segment.header.thinned = true;
         segment.bytes = text.map_or(segment.bytes, |text| text.len() as u64);
         Ok(())
     }
@@ -437,7 +437,7 @@ fn read_segment(
             path.display()
         ));
     }
-    let segment = Segment { path: path.to_path_buf(), base, last, bytes: metadata.bytes };
+    let segment = Segment { path: path.to_path_buf(), header: base, last, bytes: metadata.bytes };
     Ok(Some((segment, totals)))
 }
 

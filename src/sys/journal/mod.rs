@@ -6,22 +6,23 @@
 //! segment, so segments can overlap and readers must skip duplicates. An incomplete last line is
 //! ignored, and corruption elsewhere is reported as a gap.
 
-mod append;
+pub(crate) mod append;
 mod compact;
 mod follow;
-mod index;
+pub(crate) mod index;
 mod segment;
 mod walk;
 
-pub use append::{Appender, SyncJob};
-pub use compact::{compact, shrink, summary};
-pub use follow::Follower;
-pub use index::{
+pub(crate) use append::{Appender, SyncJob};
+pub(crate) use compact::{compact, shrink, summary};
+pub(crate) use follow::Follower;
+pub(crate) use index::{
     Depth, EpochIndex, InFlight, Index, Segment, SegmentName, SyncTrust, gap_of, list_segments,
 };
+pub use segment::SegmentHeader;
 pub(crate) use segment::first_line;
-pub use segment::{Item, Scanner, SegmentHeader, Totals, gap_line, last_line, read_header};
-pub use walk::{DamagedLines, Walked, walk};
+pub(crate) use segment::{Item, Scanner, Totals, gap_line, last_line, read_header};
+pub(crate) use walk::{DamagedLines, Walked, walk};
 
 #[cfg(test)]
 mod tests;

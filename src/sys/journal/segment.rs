@@ -56,17 +56,17 @@ impl std::ops::AddAssign for Totals {
 /// records precede this segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct SegmentHeader {
-    pub agent: Id,
-    pub epoch: Epoch,
+    pub(crate) agent: Id,
+    pub(crate) epoch: Epoch,
     /// The ordinal number of the epoch, used to sort runs chronologically.
-    pub order: u64,
+    pub(crate) order: u64,
     /// The sequence number of the last record before this segment.
-    pub last: u64,
+    pub(crate) last: u64,
     /// The numbers of stored, summarised and dropped records that precede this segment in the same
     /// run of the agent.
-    pub totals: Totals,
+    pub(crate) totals: Totals,
     /// Whether the segment has been compacted, or was found not to be worth compacting.
-    pub thinned: bool,
+    pub(crate) thinned: bool,
 }
 
 object_fields!(SegmentHeader: epoch as "base", agent, order, last, totals as inline, thinned or false);
@@ -85,7 +85,7 @@ impl SegmentHeader {
 
     /// Parses a segment's file name. Returns the run's ordinal number, its epoch, and the segment's
     /// first sequence number.
-    pub fn parse_name(name: &str) -> Option<(u64, Epoch, u64)> {
+    pub(crate) fn parse_name(name: &str) -> Option<(u64, Epoch, u64)> {
         let mut parts = name.strip_suffix(".jsonl")?.split('-');
         let order = parts.next()?.parse().ok()?;
         let epoch = parts.next()?.parse().ok()?;
@@ -113,7 +113,7 @@ pub fn read_header(path: &Path) -> Result<SegmentHeader> {
 }
 
 /// Returns the first intact record line of the segment at `path`.
-pub(crate) fn first_line(path: &Path) -> Result<Option<Vec<u8>>> {
+pub fn first_line(path: &Path) -> Result<Option<Vec<u8>>> {
     Scanner::open(path, 0)?.find(|_, line| match line {
         Some(line) => ControlFlow::Break(line.to_vec()),
         None => ControlFlow::Continue(()),
@@ -230,7 +230,7 @@ impl Scanner {
 
     /// Calls `each` with every remaining record line and its sequence numbers, until it returns
     /// `Break`. Missing records are passed without a line. Returns `None` at the end of the file.
-    pub(crate) fn find<T>(
+    pub fn find<T>(
         &mut self,
         mut each: impl FnMut(SeqSpan, Option<&[u8]>) -> ControlFlow<T>,
     ) -> Result<Option<T>> {

@@ -220,7 +220,7 @@ fn a_missing_segment_and_a_damaged_end_become_gaps() {
     assert_eq!(
         gaps,
         [
-            &(hole.base.last + 1, hole.last, Some(GapReason::Damaged)),
+            &(hole.header.last + 1, hole.last, Some(GapReason::Damaged)),
             &(torn.last, torn.last, Some(GapReason::Damaged)),
         ]
     );
@@ -388,7 +388,7 @@ fn an_epoch_without_records_is_dropped_to_make_room() {
     let mut lock = index.lock().unwrap();
     assert_eq!(lock.epochs().next().unwrap().epoch, Epoch(0xa));
     let dropped = lock.drop_oldest(EPOCH).unwrap();
-    assert!(dropped.is_some_and(|gone| gone.base.epoch == Epoch(0xa)));
+    assert!(dropped.is_some_and(|gone| gone.header.epoch == Epoch(0xa)));
     assert_eq!((lock.epochs().len(), lock.epochs().next().unwrap().epoch), (1, EPOCH));
 }
 
@@ -486,7 +486,7 @@ fn segments_know_where_others_have_the_same_records() {
     for (first, last) in [(1, 12), (7, 38), (39, 50)] {
         let (path, base) = (PathBuf::from(first.to_string()), base(Epoch(0xf), 1));
         let base = SegmentHeader { last: first - 1, ..base };
-        index.add(Segment { path, base, last, bytes: 0 });
+        index.add(Segment { path, header: base, last, bytes: 0 });
     }
     let segments = index.epochs().next().unwrap().segments.clone();
     let edges = |segment| index.edges_in(segment).into_iter().map(|edge: InFlight| edge.sent);
@@ -502,10 +502,15 @@ fn dropping_segments_without_records_leaves_no_files() {
         let base = SegmentHeader { last, ..base(EPOCH, 1) };
         let path = dir.path().join(base.file_name());
         fs::write(&path, base.line()).unwrap();
-        index.lock().unwrap().add(Segment { path, base, last, bytes: base.line().len() as u64 });
+        index.lock().unwrap().add(Segment {
+            path,
+            header: base,
+            last,
+            bytes: base.line().len() as u64,
+        });
     }
     let drop_oldest = || index.lock().unwrap().drop_oldest(Epoch(0xf)).unwrap();
-    let dropped = [drop_oldest(), drop_oldest()].map(|segment| segment.unwrap().base.last);
+    let dropped = [drop_oldest(), drop_oldest()].map(|segment| segment.unwrap().header.last);
     assert_eq!(dropped, [0, 5]);
     assert_eq!(files_in(dir.path()), [] as [PathBuf; 0]);
 }

@@ -13,7 +13,7 @@ use crate::base::hint;
 use crate::sys::{child_process, clock, files};
 
 /// How long to wait for a service to respond, or for an agent to connect.
-pub(crate) const WAIT_MAX: Duration = Duration::from_secs(30);
+pub const WAIT_MAX: Duration = Duration::from_secs(30);
 /// How long the error of a service that has failed may take to reach its log.
 const LOG_DELAY_MAX: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -31,7 +31,7 @@ enum Init {
 }
 
 /// An installed service, with the options that it had when it was found.
-pub(crate) struct Service {
+pub struct Service {
     init: Init,
     pub name: &'static str,
     /// The variable that holds the options, such as `TCPMON_AGENT_ARGS`.
@@ -51,7 +51,7 @@ impl Service {
     ///
     /// Fails if there is no such service, or if this process is not root. The error says what to
     /// do, which may be to run `foreground_command` instead.
-    pub(crate) fn find(name: &'static str, foreground_command: &str) -> Result<Service> {
+    pub fn find(name: &'static str, foreground_command: &str) -> Result<Service> {
         let script = format!("/etc/init.d/{name}");
         let has_unit = |prefix| exists(&format!("{prefix}/systemd/system/{name}.service"));
         let (init, options_dir, remedy) = if exists("/run/systemd/system") {
@@ -96,12 +96,12 @@ impl Service {
     }
 
     /// Returns the value that the file of options gives to a variable.
-    pub(crate) fn value_of(&self, variable: &str) -> Option<String> {
+    pub fn value_of(&self, variable: &str) -> Option<String> {
         variables::find(self.settings.as_ref()?, variable, self.init).map(|found| found.value)
     }
 
     /// Returns the options that the user has set, or `None` if the service still has `defaults`.
-    pub(crate) fn own_options(&self, defaults: &str) -> Option<String> {
+    pub fn own_options(&self, defaults: &str) -> Option<String> {
         self.value_of(&self.variable).or_else(|| {
             let options = variables::find_in_unit(&self.definition, &self.variable)?;
             (options != defaults).then(|| options.to_string())
@@ -109,17 +109,17 @@ impl Service {
     }
 
     /// Returns the value of an option that is part of the service's definition, such as `--config`.
-    pub(crate) fn fixed_option(&self, name: &str) -> Option<&str> {
+    pub fn fixed_option(&self, name: &str) -> Option<&str> {
         let is_setting = |line: &&str| !line.starts_with('#') && line.contains(name);
         option_value(self.definition.lines().rfind(is_setting)?, name)
     }
 
-    pub(crate) fn is_active(&self) -> bool {
+    pub fn is_active(&self) -> bool {
         self.control(if self.init == Init::Systemd { "is-active" } else { "status" }).is_ok()
     }
 
     /// Makes systemd read the service's unit again if that has changed, and returns whether it has.
-    pub(crate) fn load_changed_unit(&self) -> Result<bool> {
+    pub fn load_changed_unit(&self) -> Result<bool> {
         if self.init != Init::Systemd {
             return Ok(false);
         }
@@ -133,7 +133,7 @@ impl Service {
     }
 
     /// Makes the service start at boot.
-    pub(crate) fn enable(&self) -> Result<()> {
+    pub fn enable(&self) -> Result<()> {
         match self.init {
             Init::Systemd => self.control("is-enabled").or_else(|_| self.control("enable")),
             Init::OpenRc => run("rc-update", &["-q", "add", self.name, "default"]),
@@ -145,7 +145,7 @@ impl Service {
     /// # Errors
     ///
     /// The error quotes the service's log.
-    pub(crate) fn restart(&self, is_ready: &dyn Fn() -> bool) -> Result<()> {
+    pub fn restart(&self, is_ready: &dyn Fn() -> bool) -> Result<()> {
         let before = self.log_position();
         let restarted = self.control("restart");
         // The command may return before the service fails. The service is then started again every
@@ -176,7 +176,7 @@ impl Service {
 
     /// Like [`Service::restart`], but first saves `options`, which must start with any that the file
     /// has now. If the service then fails to start, it gets its previous options back.
-    pub(crate) fn restart_with(&self, options: &str, is_ready: &dyn Fn() -> bool) -> Result<()> {
+    pub fn restart_with(&self, options: &str, is_ready: &dyn Fn() -> bool) -> Result<()> {
         let file = &self.options_file;
         let settings = self.settings.as_deref().unwrap_or_default();
         let extended = variables::extend(settings, &self.variable, options, self.init);
@@ -194,7 +194,7 @@ impl Service {
     }
 
     /// Returns the command that shows the service's log.
-    pub(crate) fn log_command(&self) -> String {
+    pub fn log_command(&self) -> String {
         match self.init {
             Init::Systemd => format!("sudo journalctl -u {}", self.name),
             Init::OpenRc => format!("sudo tail {}", self.log_file()),
@@ -202,7 +202,7 @@ impl Service {
     }
 
     /// Returns the command that stops the service.
-    pub(crate) fn stop_command(&self) -> String {
+    pub fn stop_command(&self) -> String {
         match self.init {
             Init::Systemd => format!("sudo systemctl stop {}", self.name),
             Init::OpenRc => format!("sudo rc-service {} stop", self.name),
@@ -251,7 +251,7 @@ pub fn start_command(program: &str) -> String {
 }
 
 /// Polls `condition` for at most `limit`, and returns whether it became true.
-pub(crate) fn wait_until(limit: Duration, condition: &dyn Fn() -> bool) -> bool {
+pub fn wait_until(limit: Duration, condition: &dyn Fn() -> bool) -> bool {
     let deadline = clock::mono().after(limit);
     while !condition() {
         if clock::mono() >= deadline {
@@ -263,7 +263,7 @@ pub(crate) fn wait_until(limit: Duration, condition: &dyn Fn() -> bool) -> bool 
 }
 
 /// Returns the value of the option `name` in a command line, without any quotes around it.
-pub(crate) fn option_value<'a>(options: &'a str, name: &str) -> Option<&'a str> {
+pub fn option_value<'a>(options: &'a str, name: &str) -> Option<&'a str> {
     let mut words = options.split_ascii_whitespace().map(variables::unquote);
     while let Some(word) = words.next() {
         match word.strip_prefix(name) {

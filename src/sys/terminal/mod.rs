@@ -4,7 +4,7 @@ mod input;
 mod screen;
 #[cfg(test)]
 #[path = "../../sim/fakes/streams.rs"]
-pub(crate) mod streams;
+pub mod streams;
 
 use std::env;
 use std::io::{self, IsTerminal, Write};
@@ -15,7 +15,7 @@ use crate::base::text::wrap_sentences;
 pub use input::{Lines, lines};
 pub use screen::Screen;
 #[cfg(not(test))]
-pub(crate) use std::io as streams;
+pub use std::io as streams;
 
 const COLUMNS_DEFAULT: usize = 80;
 const ROWS_DEFAULT: usize = 24;
@@ -38,7 +38,7 @@ pub fn size() -> Size {
 }
 
 /// Returns the width of the terminal that shows stdout, or `None` if the output goes elsewhere.
-pub(crate) fn columns() -> Option<usize> {
+pub fn columns() -> Option<usize> {
     if io::stdout().is_terminal() {
         return Some(size().columns);
     }
@@ -46,14 +46,14 @@ pub(crate) fn columns() -> Option<usize> {
 }
 
 /// Wraps the sentences in `text` if stdout is shown on a terminal. Each line ends with a newline.
-pub(crate) fn fit(text: &str) -> String {
+pub fn fit(text: &str) -> String {
     wrap_sentences(text, columns().unwrap_or(usize::MAX))
 }
 
 /// Makes [`print_on_stderr`] wrap its text if stderr is a terminal.
 ///
 /// A program has to ask for this, because the code would make `tcpmon-server` a fifth larger.
-pub(crate) fn wrap_stderr() {
+pub fn wrap_stderr() {
     if io::stderr().is_terminal() {
         STDERR_WRAPPER.get_or_init(|| fit_to_stderr);
     }
@@ -67,13 +67,13 @@ fn fit_to_stderr(text: &str) -> String {
 }
 
 /// Prints `text` and a newline on stderr in a single write. Write errors are ignored.
-pub(crate) fn print_on_stderr(text: &str) {
+pub fn print_on_stderr(text: &str) {
     let lines = STDERR_WRAPPER.get().map_or_else(|| format!("{text}\n"), |wrap| wrap(text));
     let _ = streams::stderr().write_all(lines.as_bytes());
 }
 
 /// Returns whether stdout is a terminal that interprets escape sequences.
-pub(crate) fn can_draw() -> bool {
+pub fn can_draw() -> bool {
     let term = env::var_os("TERM");
     if !io::stdout().is_terminal() || term.as_ref().is_some_and(|term| term == "dumb") {
         return false;

@@ -7,10 +7,9 @@
 use std::fs;
 use std::process::Command;
 
-use tcpmon::link::protocol::{EpochRange, Hello, Message, Role, Status};
-use tcpmon::model::key::{Identity, parse_file};
-use tcpmon::model::record::{Body, Record, SkipReason};
+use tcpmon::model::record::{Body, Record};
 use tcpmon::model::{Epoch, Id, Wall};
+use tcpmon::testing::{EpochRange, Hello, Identity, Message, Role, SkipReason, Status, parse_file};
 
 use crate::support::{Account, Peer, Proxy, Running, Site, own_loopback, run, segments};
 

@@ -3,10 +3,11 @@
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
 
-use tcpmon::link::protocol::handshake::{Opening, Secrets, Side, read_opening};
-use tcpmon::link::protocol::{self, Hello, Message, Offer, Role, Status};
-use tcpmon::model::key::{Identity, Key};
-use tcpmon::model::{ContentHash, Id, Revision, Wall};
+use tcpmon::model::{Id, Wall};
+use tcpmon::testing::{
+    ContentHash, Hello, Identity, Key, Message, Offer, Opening, Revision, Role, Secrets, Side,
+    Status, content_hash, read_opening,
+};
 
 use super::SCRIPT_TIMEOUT;
 
@@ -150,7 +151,7 @@ impl Peer {
             owner: manager(owner).id,
             owner_name: format!("m{owner}").parse().unwrap(),
             counter,
-            hash: protocol::content_hash(text),
+            hash: content_hash(text),
         };
         Offer::messages(&revision, take_over, false, text).for_each(|offer| self.say(&offer));
         self.hear(|m| matches!(m, Message::Applied(_) | Message::Rejected { .. }))

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::time::{Duration, Instant};
 
-use tcpmon::link::protocol::Message;
 use tcpmon::model::Wall;
 use tcpmon::model::record::{Body, Record};
+use tcpmon::testing::Message;
 
 use super::wait_until;
 use crate::support::{

@@ -6,10 +6,12 @@ use std::net::SocketAddr;
 use std::sync::mpsc::{self, TryRecvError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use tcpmon::link::protocol::{EpochRange, Hello, Message, Offer, Role, Status, TargetNow};
-use tcpmon::model::key::{Key, parse_file};
-use tcpmon::model::record::{Body, GapReason, Record, SEQ_MAX, SkipReason, TargetSummary};
-use tcpmon::model::{ContentHash, Epoch, Id, Phases, Revision, Sample, Wall};
+use tcpmon::model::record::{Body, Record};
+use tcpmon::model::{Epoch, Id, Phases, Sample, Wall};
+use tcpmon::testing::{
+    ContentHash, EpochRange, GapReason, Hello, Key, Message, Offer, Revision, Role, SEQ_MAX,
+    SkipReason, Status, TargetNow, TargetSummary, parse_file,
+};
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, peak_kib};
 use crate::support::{Peer, Running, Site, get, is_long, long, manager, own_loopback};
@@ -298,7 +300,7 @@ fn offer(text: &str) -> String {
         owner: manager(66).id,
         owner_name: "mallory".parse().unwrap(),
         counter: u64::MAX,
-        hash: tcpmon::link::protocol::content_hash(text),
+        hash: tcpmon::testing::content_hash(text),
     };
     Offer::messages(&revision, false, false, text).map(|offer| offer.line()).collect()
 }

@@ -4,8 +4,7 @@
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 
-use tcpmon::link::protocol::handshake::{Opening, Side};
-use tcpmon::model::key;
+use tcpmon::testing::{Opening, Side, parse_file};
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, times, welcome_a_guest};
 use crate::support::{Meddler, Peer, Proxy, Running, Site, Way, own_loopback};
@@ -226,7 +225,7 @@ fn an_agent_cannot_pose_as_another_with_its_own_key() {
     site.grows("cellar", 2);
     // Somebody uses attic's key with cellar's name while cellar is connected.
     let key = fs::read(site.path("attic.key")).unwrap();
-    let key = key::parse_file(&key).unwrap().remove(0);
+    let key = parse_file(&key).unwrap().remove(0);
     let named = "cellar".parse().unwrap();
     let opening = Opening::new(Side::Dialler, Some(&named), Some(key), [1; 32]);
     let mut thief = Peer::connect(at.parse().unwrap());

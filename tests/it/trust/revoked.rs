@@ -1,9 +1,9 @@
 //! Tests `revoke`: an agent that obeys stops probing, and one that does not is disconnected. Nothing
 //! that it sends after that is stored.
 
-use tcpmon::link::protocol::{EpochRange, Hello, Message, Role, Status};
 use tcpmon::model::record::Body;
 use tcpmon::model::{Id, Wall};
+use tcpmon::testing::{EpochRange, Hello, Message, Role, Status};
 
 use super::hostile::{epoch, key_of, record};
 use super::{INTERVAL, LISTEN};

@@ -1,10 +1,11 @@
 //! Tests the permissions in a manager's key. A read-only key receives every result but can't change
 //! anything.
 
-use tcpmon::link::channel::{self, Channel, LocalEndpoint};
-use tcpmon::link::protocol::{self, Message, Offer, Role};
-use tcpmon::model::{Id, Mono, Revision, key};
+use tcpmon::model::{Id, Mono};
 use tcpmon::net::resolve::Resolver;
+use tcpmon::testing::{
+    Channel, LocalEndpoint, Message, Offer, Revision, Role, channel, content_hash, parse_file,
+};
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, times};
 use crate::support::{Site, manager, until};
@@ -98,7 +99,7 @@ fn an_agent_rejects_a_configuration_under_a_read_only_key() {
     let mut attic = site.agent_with("attic", &[&LISTEN[..], &["--key-file", "attic.key"]].concat());
     let at = attic.listening().to_string().parse().unwrap();
     let keys = std::fs::read(site.path("attic.key")).unwrap();
-    let keys = key::parse_file(&keys).unwrap();
+    let keys = parse_file(&keys).unwrap();
     let greet = |number| {
         let me = LocalEndpoint {
             identity: &manager(number),
@@ -107,7 +108,7 @@ fn an_agent_rejects_a_configuration_under_a_read_only_key() {
             instance: Id(1),
         };
         let keys = Some(keys.clone());
-        channel::dial(&Resolver::default(), &at, keys, &mut 0, &me)
+        channel::dial(&Resolver::default(), &at, keys, &mut 0, &me, &mut |_| {})
     };
     let mut link = greet(1).unwrap();
     let text = r#"{"targets":[]}"#;
@@ -115,7 +116,7 @@ fn an_agent_rejects_a_configuration_under_a_read_only_key() {
         owner: manager(1).id,
         owner_name: "eager".parse().unwrap(),
         counter: 1,
-        hash: protocol::content_hash(text),
+        hash: content_hash(text),
     };
     let offer = Offer::messages(&revision, true, false, text).next().unwrap();
     link.writer.write(offer.line().as_bytes()).unwrap();

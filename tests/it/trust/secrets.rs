@@ -108,8 +108,9 @@ fn display_mode_and_assignment_agree_on_every_secret() {
         assert!(is_saved, "{setting}: {said}");
         said += &manager(&path, &["set", entry]).1;
 
-        let fleet = tcpmon::manager::fleet_file::read(&path).unwrap();
-        let target = fleet.targets.iter().find(|target| target.name.as_str() == entry);
+        let fleet = tcpmon::testing::read_fleet_file(&path).unwrap();
+        let target =
+            tcpmon::testing::entries_of(&fleet).iter().find(|target| target.name.as_str() == entry);
         let reaches_shop = target.map(|target| target.probed_by(&"shop".parse().unwrap()));
         let is_warned = said.contains("agents in groups (shop)");
         let found = match (said.contains(MARKER), is_public(&path), reaches_shop, is_warned) {

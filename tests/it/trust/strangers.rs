@@ -4,9 +4,8 @@
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
-use tcpmon::link::channel::{self, LocalEndpoint};
-use tcpmon::link::protocol::{Hello, Message, Role};
 use tcpmon::model::{Id, Wall};
+use tcpmon::testing::{Hello, LocalEndpoint, Message, Role, channel};
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, times};
 use crate::support::{Peer, Running, SCRIPT_TIMEOUT, Site, manager, program, run, until};

@@ -3,8 +3,9 @@
 use std::fs;
 use std::net::SocketAddr;
 
-use tcpmon::base::units::{Wall, timestamp};
+use tcpmon::base::units::Wall;
 use tcpmon::sys::clock;
+use tcpmon::testing::timestamp;
 
 use super::{restrict, serve, site};
 use crate::support::{Answer, ask, get, get_with, until};

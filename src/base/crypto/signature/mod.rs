@@ -8,7 +8,7 @@ use super::sha2::Hash;
 mod ed25519;
 mod rsa;
 
-pub(crate) use rsa::strip_leading_zeros;
+pub use rsa::strip_leading_zeros;
 
 /// A public key, in the encoding that certificates use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -33,7 +33,7 @@ pub fn verify(key: [&[u8]; 2], scheme: Scheme, message: &[u8], signature: &[u8])
     }
 }
 
-pub(crate) fn strip_leading_zeros(number: &[u8]) -> &[u8] {
+pub fn strip_leading_zeros(number: &[u8]) -> &[u8] {
     &number[number.iter().take_while(|byte| **byte == 0).count()..]
 }
 

@@ -17,7 +17,7 @@ use results::{ResultsReader, ResultsWriter};
 
 /// Shortens the lines that an agent sends.
 #[derive(Default)]
-pub(crate) struct Compactor {
+pub struct Compactor {
     results: ResultsWriter,
     /// The status in the last keepalive that was sent whole.
     status: Option<Status>,
@@ -52,7 +52,7 @@ impl Compactor {
 
 /// Restores the lines that a [`Compactor`] has shortened.
 #[derive(Default)]
-pub(crate) struct Expander {
+pub struct Expander {
     results: ResultsReader,
     /// The status in the last keepalive that arrived whole.
     status: Option<Status>,

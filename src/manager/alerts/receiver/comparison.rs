@@ -90,7 +90,7 @@ impl Receiver {
     /// nothing to say, because their subjects are muted or their state is unknown. `differences`
     /// holds the changes that are due anyway.
     pub(super) fn renewals(&self, differences: &[Change], now: Wall) -> Vec<Change> {
-        if self.rule.form() != Some(&PayloadFormat::Alertmanager) {
+        if self.rule.format() != Some(&PayloadFormat::Alertmanager) {
             return Vec::new();
         }
         // The first incident must not expire while the quiet hours hold back the second.

@@ -10,7 +10,7 @@ use crate::model::wording::Closure;
 
 /// What stands between a subject and a receiver.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Obstacle {
+pub enum Obstacle {
     /// A rule of the gate. Its end includes the receiver's own wait.
     Gate {
         rule: Rule,
@@ -36,7 +36,7 @@ pub(crate) enum Obstacle {
 
 impl Receiver {
     /// Returns the last delivered message about `subject`, if it is still remembered.
-    pub(crate) fn last_told(&self, subject: &Subject) -> Option<&Notified> {
+    pub fn last_told(&self, subject: &Subject) -> Option<&Notified> {
         let latest = match subject {
             Subject::Target(name) => self.last_reported(name),
             _ => self
@@ -53,7 +53,7 @@ impl Receiver {
     }
 
     /// Returns whether the receiver's `targets` select the target or site of `subject`.
-    pub(crate) fn selects(&self, subject: &Subject) -> bool {
+    pub fn selects(&self, subject: &Subject) -> bool {
         if subject.names_target() {
             self.part.has_target(subject.name())
         } else {
@@ -62,7 +62,7 @@ impl Receiver {
     }
 
     /// Returns what keeps news about `subject` from the receiver, or would if there were any.
-    pub(crate) fn obstacle(
+    pub fn obstacle(
         &self,
         source: &impl AlertSource,
         subject: &Subject,
@@ -126,7 +126,7 @@ impl Receiver {
     }
 
     /// Returns whether the receiver's next message will be about `subject`.
-    pub(crate) fn has_news(&self, source: &impl AlertSource, subject: &Subject, now: Wall) -> bool {
+    pub fn has_news(&self, source: &impl AlertSource, subject: &Subject, now: Wall) -> bool {
         let outages = self.unreported_outages(source);
         outages.iter().any(|outage| outage.subject == *subject)
             || self

@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) use self::explanation::Obstacle;
+pub use self::explanation::Obstacle;
 use self::identities::Routing;
 use self::state::is_site_problem;
 pub use self::state::{Notified, ReceiverState};
@@ -173,10 +173,10 @@ impl Receiver {
     /// webhook whose URL is read from a file is always treated as changed, because the file can be
     /// edited at any time.
     pub fn set_rule(&mut self, rule: &AlertRule, selection: Selection) {
-        let may_have_new_destination = self.rule.way != rule.way
+        let may_have_new_destination = self.rule.method != rule.method
             || self.rule.headers != rule.headers
             || self.rule.proxy != rule.proxy
-            || matches!(rule.way, DeliveryMethod::WebhookFile { .. });
+            || matches!(rule.method, DeliveryMethod::WebhookFile { .. });
         if may_have_new_destination {
             self.state.not_before = None;
             self.is_rejecting = false;
@@ -191,13 +191,13 @@ impl Receiver {
     }
 
     /// Takes from `fleet` the time zone of the quiet hours, and the groups and tags for new incidents.
-    pub(crate) fn set_fleet(&mut self, fleet: &Fleet) {
+    pub fn set_fleet(&mut self, fleet: &Fleet) {
         self.zone = fleet.zone_of(None);
         self.routing = Arc::new(Routing::new(&self.rule, fleet));
     }
 
     /// Returns when the quiet hours end, or `None` if `at` is outside them.
-    pub(crate) fn quiet_until(&self, at: Wall) -> Option<Wall> {
+    pub fn quiet_until(&self, at: Wall) -> Option<Wall> {
         self.rule.quiet?.end_after(at, &self.zone)
     }
 
@@ -207,7 +207,7 @@ impl Receiver {
     /// escalating, and to renewals of Alertmanager's alerts, which would otherwise expire.
     fn ignores_quiet_hours(&self, change: &Change) -> bool {
         let was_open = !matches!(change.was.condition, Condition::Fine | Condition::Gone);
-        let is_renewal = self.rule.form() == Some(&PayloadFormat::Alertmanager) && was_open;
+        let is_renewal = self.rule.format() == Some(&PayloadFormat::Alertmanager) && was_open;
         change.on == EventKind::Alive
             || (self.rule.has_incidents() && change.is_recovery())
             || (is_renewal && !change.is_escalation())
@@ -392,7 +392,9 @@ impl Receiver {
             Subject::Coverage(agent) => review.agents.get(agent).is_some_and(AgentReview::has_news),
             _ => change.is.differs_from(change.was),
         };
-        !has_news && !change.is_recovery() && self.rule.form() != Some(&PayloadFormat::Alertmanager)
+        !has_news
+            && !change.is_recovery()
+            && self.rule.format() != Some(&PayloadFormat::Alertmanager)
     }
 
     /// Records whether the manager's own line is down. Its return ends the wait for a retry, unless
@@ -544,11 +546,7 @@ impl Receiver {
         reminder.into_iter().chain(self.incident_at).min()
     }
 
-    /// Shifts all stored times after the manager's clock was stepped by `by_ms` milliseconds.
-    pub fn move_times(&mut self, by_ms: i64) {
-        self.follow_clock_step(ClockStep { since: Wall(0), by_ms });
-    }
-
+    /// Shifts all stored times after a step of the manager's clock.
     pub(super) fn follow_clock_step(&mut self, step: ClockStep) {
         self.shift(step);
         // Save immediately, unless a save is already scheduled.

@@ -36,13 +36,13 @@ impl Receiver {
 
     /// Returns the start time and the reason of the current delivery failure, or `None` if
     /// deliveries succeed.
-    pub(crate) fn failure(&self) -> Option<&(Wall, String)> {
+    pub fn failure(&self) -> Option<&(Wall, String)> {
         self.disabled.as_ref().or(self.state.failing.as_ref())
     }
 
     /// Returns the recipients that the mail server refused, if it accepted the latest message for
     /// only some of them.
-    pub(crate) fn refused_recipients(&self) -> &[RefusedRecipient] {
+    pub fn refused_recipients(&self) -> &[RefusedRecipient] {
         self.state.recipients.as_ref().map_or(&[], |recipients| &recipients.refused)
     }
 
@@ -62,7 +62,7 @@ impl Receiver {
 
     /// Disables the receiver if there is a `problem`, such as a missing environment variable, and
     /// enables it otherwise. Returns a line to log if the problem is new.
-    pub(crate) fn set_problem(&mut self, problem: Option<String>, now: Wall) -> Option<String> {
+    pub fn set_problem(&mut self, problem: Option<String>, now: Wall) -> Option<String> {
         let Some(problem) = problem else {
             if self.disabled.take().is_some() || self.repaired_at.is_none() {
                 self.repaired_at = Some(now);
@@ -125,7 +125,7 @@ impl Receiver {
                 self.is_failure_past = true;
                 // For e-mail, assume that later messages will be rejected too, because the cause is
                 // usually a bad address.
-                self.is_rejecting = matches!(self.rule.way, DeliveryMethod::Mail(_));
+                self.is_rejecting = matches!(self.rule.method, DeliveryMethod::Mail(_));
                 format!("{error}: the message was rejected permanently")
             }
             Retry::Hourly => {
@@ -140,7 +140,7 @@ impl Receiver {
         log_line
     }
 
-    pub(crate) fn set_server(&mut self, server: KnownServer, now: Wall) {
+    pub fn set_server(&mut self, server: KnownServer, now: Wall) {
         self.state.server = Some(server);
         self.save_at = Some(now);
     }
@@ -154,7 +154,7 @@ impl Receiver {
 
     /// Records which recipients the mail server refused when it accepted a message. Returns a log
     /// line for each newly refused recipient.
-    pub(crate) fn record_receipt(
+    pub fn record_receipt(
         &mut self,
         attempt: &Attempt,
         receipt: &Receipt,
@@ -177,7 +177,7 @@ impl Receiver {
 
     /// Records the result of an extra delivery attempt: either a test message, or a resend to the
     /// recipients that a message didn't reach. Returns the lines to log.
-    pub(crate) fn record_extra_attempt(
+    pub fn record_extra_attempt(
         &mut self,
         attempt: &Attempt,
         result: &Result<Receipt, DeliveryError>,
@@ -238,7 +238,7 @@ impl Receiver {
 
     /// Returns the next attempt to resend a message to the recipients that it didn't reach, if one
     /// is due. The caller must report the result with [`Receiver::record_extra_attempt`].
-    pub(crate) fn deferred_attempt(&self, now: Wall) -> Option<Attempt> {
+    pub fn deferred_attempt(&self, now: Wall) -> Option<Attempt> {
         self.deferred_at(now).filter(|at| *at <= now)?;
         self.state.recipients.as_ref()?.due(now)
     }
@@ -246,7 +246,7 @@ impl Receiver {
     /// Returns when a message is next due to be resent to recipients that the mail server refused.
     /// Returns `None` if there is nothing to resend, the receiver is disabled, or another message
     /// is in flight.
-    pub(crate) fn deferred_at(&self, now: Wall) -> Option<Wall> {
+    pub fn deferred_at(&self, now: Wall) -> Option<Wall> {
         if self.disabled.is_some() || self.delivery != Delivery::Idle {
             return None;
         }

@@ -23,9 +23,9 @@ const DEFERRED_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 /// Tracks which of an e-mail receiver's recipients the mail server has refused, and the messages
 /// that are still to be delivered to them.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Recipients {
+pub struct Recipients {
     /// The recipients that the mail server rejected when the latest message was sent.
-    pub(crate) refused: Vec<RefusedRecipient>,
+    pub refused: Vec<RefusedRecipient>,
     deferred: Vec<Deferred>,
 }
 

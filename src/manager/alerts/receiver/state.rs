@@ -33,7 +33,7 @@ pub struct Notified {
     pub at: Wall,
     /// Whether a message was abandoned without confirmation, so that the receiver may or may not
     /// have seen it.
-    pub(crate) unsure: bool,
+    pub unsure: bool,
     /// Whether no message about the problem is known to have arrived.
     pub(super) unheard: bool,
     /// Whether [`AlertEvent::urgent`] was true, and whether it was false.
@@ -48,7 +48,7 @@ pub struct Notified {
 
 /// What PagerDuty or Alertmanager was last sent about an incident.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Opened {
+pub struct Opened {
     pub labels: Labels,
     /// The text of the latest event, unless an earlier release sent it.
     pub summary: Option<String>,
@@ -70,12 +70,12 @@ pub struct ReceiverState {
     /// was created. It is copied to `ended_notified` once that message is delivered.
     pub ended_in_flight: Option<u64>,
     /// The targets that the message in flight calls back but still unstable, and since when they have been.
-    pub(crate) warnings_in_flight: Vec<(Subject, Wall)>,
+    pub warnings_in_flight: Vec<(Subject, Wall)>,
     pub delivered: u64,
     pub delivered_at: Option<Wall>,
     pub failing: Option<(Wall, String)>,
     /// How long deliveries have been failing while the manager's own line was up.
-    pub(crate) failing_ms: u64,
+    pub failing_ms: u64,
     /// The earliest time for the next attempt, as requested by `Retry-After`.
     pub not_before: Option<Wall>,
     /// The time of the last fleet edit whose target renames have been applied to this state.
@@ -85,22 +85,22 @@ pub struct ReceiverState {
     /// condition. The list is oldest first, and holds at most `LATEST_MAX` targets.
     pub latest: Option<Vec<(Name, Notified)>>,
     /// The same for the other subjects of targets, and for those of sites.
-    pub(crate) latest_others: Vec<(Subject, Notified)>,
+    pub latest_others: Vec<(Subject, Notified)>,
     /// The open incidents that have been reported to the receiver. Each incident is a set of
     /// targets that one agent can't check.
-    pub(crate) incidents: Vec<Incident>,
+    pub incidents: Vec<Incident>,
     /// The value that replaces `incidents` once the pending message has been delivered.
-    pub(crate) incidents_in_flight: Vec<Incident>,
+    pub incidents_in_flight: Vec<Incident>,
     /// Tracks the e-mail recipients that the mail server refused. `None` if it has never refused
     /// one.
-    pub(crate) recipients: Option<Recipients>,
+    pub recipients: Option<Recipients>,
     /// The start and end of the last problem of each site whose recovery was reported. The agent's
     /// records may reveal that problem only later, and it must not be reported again then.
-    pub(crate) site_problems: Vec<(Subject, (Wall, Wall))>,
+    pub site_problems: Vec<(Subject, (Wall, Wall))>,
     /// The identities of the problems in `notified` and `in_flight`, if the receiver
     /// [has incidents](AlertRule::has_incidents).
-    pub(crate) opened: BTreeMap<Subject, Opened>,
-    pub(crate) server: Option<KnownServer>,
+    pub opened: BTreeMap<Subject, Opened>,
+    pub server: Option<KnownServer>,
 }
 
 times!(ReceiverState: notified, delivered_at, failing, not_before, latest, latest_others, incidents,
@@ -121,7 +121,7 @@ impl Times for Notified {
 }
 
 impl Notified {
-    pub(crate) fn new(TimedCondition { condition, since }: TimedCondition, at: Wall) -> Notified {
+    pub fn new(TimedCondition { condition, since }: TimedCondition, at: Wall) -> Notified {
         Notified {
             condition,
             since,
@@ -143,7 +143,7 @@ impl Notified {
         }
     }
 
-    pub(crate) fn urgency(&self) -> Urgency {
+    pub fn urgency(&self) -> Urgency {
         if self.is_urgent {
             Urgency::Urgent
         } else if self.is_lowered {
@@ -305,7 +305,8 @@ impl ReceiverState {
     ) -> Option<u64> {
         // Only e-mail has message threads. Don't use them for the manager's periodic "alive"
         // messages, which would form one endless thread.
-        if !matches!(rule.way, DeliveryMethod::Mail(_)) || matches!(subject, Subject::Manager(_)) {
+        if !matches!(rule.method, DeliveryMethod::Mail(_)) || matches!(subject, Subject::Manager(_))
+        {
             return None;
         }
         // Start a new e-mail thread if the previous message may not have arrived.
@@ -315,7 +316,7 @@ impl ReceiverState {
 
     /// Prepares `message` for delivery as a reply to the e-mails that first reported its problems,
     /// so that mail clients show them in one thread.
-    pub(crate) fn add_to_threads(&self, message: Notification) -> Attempt {
+    pub fn add_to_threads(&self, message: Notification) -> Attempt {
         let mut replies_to = Vec::new();
         for event in &message.events {
             let thread = self.notified.get(&event.subject).and_then(|known| known.thread);
@@ -441,7 +442,7 @@ impl ReceiverState {
     }
 
     pub(super) fn forget_former_recipients(&mut self, rule: &AlertRule) {
-        match (&rule.way, &mut self.recipients) {
+        match (&rule.method, &mut self.recipients) {
             (DeliveryMethod::Mail(mail), Some(recipients)) => recipients.retain(&mail.to),
             (_, recipients) => *recipients = None,
         }

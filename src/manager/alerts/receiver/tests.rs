@@ -41,7 +41,7 @@ fn rule() -> AlertRule {
         name: name("ops"),
         on: EventKind::ALL.to_vec(),
         targets: vec!["*".parse().unwrap()],
-        way: DeliveryMethod::Webhook {
+        method: DeliveryMethod::Webhook {
             url: "http://127.0.0.1:9/".parse().unwrap(),
             body: PayloadFormat::Json,
         },
@@ -103,10 +103,6 @@ impl AlertSource for World {
 
     fn is_minor(&self, subject: &Subject) -> bool {
         self.minor.contains(subject)
-    }
-
-    fn has_target(&self, _name: &Name) -> bool {
-        false
     }
 
     fn failing(&self) -> Vec<Subject> {
@@ -391,7 +387,7 @@ fn quiet_hours_do_not_let_an_alert_expire_in_alertmanager() {
     let url = "http://127.0.0.1:9/api/v2/alerts".parse().unwrap();
     let way = DeliveryMethod::Webhook { url, body: PayloadFormat::Alertmanager };
     let script = "1 db down:\n300 web down: db down<up\n799: db down<down; db down<down";
-    let mut play = play(AlertRule { way, ..quiet() }, script);
+    let mut play = play(AlertRule { method: way, ..quiet() }, script);
     assert_eq!(play.until(800), ["web down<up"]);
 }
 
@@ -722,7 +718,7 @@ fn messages_that_may_have_arrived_are_repeated_or_corrected() {
 /// Returns a rule for a receiver that people read.
 fn chat() -> AlertRule {
     let url = "http://127.0.0.1:9/".parse().unwrap();
-    AlertRule { way: DeliveryMethod::Webhook { url, body: PayloadFormat::Ntfy }, ..waiting(10) }
+    AlertRule { method: DeliveryMethod::Webhook { url, body: PayloadFormat::Ntfy }, ..waiting(10) }
 }
 
 #[test]
@@ -837,7 +833,7 @@ fn a_receiver_that_asks_for_a_pause_gets_it() {
     // Another service has not asked for it.
     play.until(1200);
     play.receiver.set_rule(
-        &AlertRule { way: DeliveryMethod::Run(vec!["./other".to_string()]), ..rule() },
+        &AlertRule { method: DeliveryMethod::Run(vec!["./other".to_string()]), ..rule() },
         Selection::default(),
     );
     play.until(1201);
@@ -849,7 +845,7 @@ fn pagerduty_gets_many_problems_in_several_messages() {
     let body = PayloadFormat::PagerDuty;
     let way = DeliveryMethod::Webhook { url: "http://127.0.0.1:9/".parse().unwrap(), body };
     for (problem, first) in [("t{no} down", 31), ("agent{no} away", 30)] {
-        let mut play = Play::new(AlertRule { way: way.clone(), ..waiting(30) });
+        let mut play = Play::new(AlertRule { method: way.clone(), ..waiting(30) });
         (0..45).for_each(|no| play.change(&problem.replace("{no}", &no.to_string())));
         play.until(100);
         play.change("db down");
@@ -864,7 +860,7 @@ fn pagerduty_gets_many_problems_in_several_messages() {
 fn alertmanager_gets_what_lasts_again_and_again() {
     let body = PayloadFormat::Alertmanager;
     let way = DeliveryMethod::Webhook { url: "http://127.0.0.1:9/".parse().unwrap(), body };
-    let mut play = Play::new(AlertRule { way, ..rule() });
+    let mut play = Play::new(AlertRule { method: way, ..rule() });
     play.change("db down");
     play.until(700);
     let tries = |play: &Play| play.tries.iter().map(|(at, _)| *at).collect::<Vec<u64>>();
@@ -925,7 +921,7 @@ fn what_is_refused_for_good_is_not_sent_again() {
     // With another URL, the state of then comes, and the end of what it may have heard of.
     play.line = Line::Works;
     let way = DeliveryMethod::Run(vec!["./other".to_string()]);
-    play.receiver.set_rule(&AlertRule { way, ..rule() }, Selection::default());
+    play.receiver.set_rule(&AlertRule { method: way, ..rule() }, Selection::default());
     play.change("cache down");
     assert_eq!(play.until(9100), ["cache down<up, mail up<down 1000s"]);
 }
@@ -1057,7 +1053,7 @@ fn a_running_attempt_is_not_repeated_after_the_clock_is_set_back() {
     let receiver = &mut play.receiver;
     receiver.observe(&play.world, &name("host"), at(5000), || "again".to_string());
     assert!(receiver.begin_attempt(at(5000)).is_some());
-    receiver.move_times(-10_000);
+    receiver.follow_clock_step(ClockStep { since: Wall(0), by_ms: -10_000 });
     receiver.record_extra_attempt(&test, &Ok(Receipt::default()), at(4990));
     assert_eq!(receiver.begin_attempt(at(4991)), None);
 }
@@ -1067,7 +1063,7 @@ fn a_clock_step_repeats_no_warning_about_a_certificate() {
     let mut play = Play::new(rule());
     play.world.set(Subject::Certificate(name("web")), Condition::Certificate, 20);
     assert_eq!(play.until(30).len(), 1);
-    play.receiver.move_times(-10_000);
+    play.receiver.follow_clock_step(ClockStep { since: Wall(0), by_ms: -10_000 });
     assert_eq!(play.until(60), [""; 0]);
 }
 
@@ -1114,14 +1110,15 @@ fn only_a_new_destination_ends_the_wait_for_a_retry() {
     let mut play = play(rule(), "0 away:\n1 db down:\n170 back:");
     play.receiver.set_rule(&waiting(1), Selection::default());
     assert_eq!(play.until(180), [""; 0]);
-    let corrected = AlertRule { way: DeliveryMethod::Run(vec!["./other".to_string()]), ..rule() };
+    let corrected =
+        AlertRule { method: DeliveryMethod::Run(vec!["./other".to_string()]), ..rule() };
     play.receiver.set_rule(&corrected, Selection::default());
     assert_eq!(play.until(181), ["db down<up"]);
 }
 
 fn rule_with_format(body: PayloadFormat) -> AlertRule {
     let url = "http://127.0.0.1:9/".parse().unwrap();
-    AlertRule { way: DeliveryMethod::Webhook { url, body }, ..rule() }
+    AlertRule { method: DeliveryMethod::Webhook { url, body }, ..rule() }
 }
 
 /// Returns the state of a receiver that was notified at second 1 that `down` is down.
@@ -1380,9 +1377,9 @@ fn quiet_hours_let_only_an_incident_be_resolved() {
         (PayloadFormat::Alertmanager, "db up<down 249s"),
         (PayloadFormat::Slack, ""),
     ] {
-        let way = rule_with_format(format).way;
+        let way = rule_with_format(format).method;
         let script = format!("1 db down:\n240 web down: db down<up\n250 db up:\n260: {expected}");
-        let mut play = play(AlertRule { way, ..quiet() }, &script);
+        let mut play = play(AlertRule { method: way, ..quiet() }, &script);
         assert!(!play.until(799).concat().contains("web"));
         assert!(play.until(800).concat().contains("web down<up"));
     }
@@ -1417,12 +1414,12 @@ fn the_name_of_a_removed_target_is_forgotten_once_its_alert_is_closed() {
 
 #[test]
 fn quiet_hours_hold_back_the_second_incident_and_renew_the_first() {
-    let way = rule_with_format(PayloadFormat::Alertmanager).way;
+    let way = rule_with_format(PayloadFormat::Alertmanager).method;
     let script = "1 db slow:
          250 db down: db slow<up
          799: db slow<slow; db slow<slow
          800: db down<slow 249s";
-    let tries = play(AlertRule { way, ..quiet() }, script).tries;
+    let tries = play(AlertRule { method: way, ..quiet() }, script).tries;
     assert!(tries.iter().all(|(_, message)| !message.events[0].is_reminder));
 }
 
@@ -1451,7 +1448,7 @@ fn a_reminder_comes_before_a_recovery() {
 fn the_managers_own_outage_opens_no_incident_once_it_is_over() {
     let url = "http://127.0.0.1:9/".parse().unwrap();
     let way = DeliveryMethod::Webhook { url, body: PayloadFormat::PagerDuty };
-    let mut play = Play::new(AlertRule { way, ..rule() });
+    let mut play = Play::new(AlertRule { method: way, ..rule() });
     play.line = Line::Cut;
     play.world.set(subject("local"), Condition::UplinkDown, 0);
     play.world.set(subject("db"), Condition::Down, 0);

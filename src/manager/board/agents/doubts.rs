@@ -19,7 +19,7 @@ const DISPROVED_REVIEW_INTERVAL: Duration = Duration::from_secs(10);
 const VERDICTS_MAX: usize = 1_000;
 
 #[derive(Debug, Default)]
-pub(crate) struct Doubts {
+pub struct Doubts {
     /// The verdicts, oldest first. One that blames the line is final, and so is any on a doubt that
     /// has ended.
     pub verdicts: Vec<Verdict>,

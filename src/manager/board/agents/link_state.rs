@@ -21,7 +21,7 @@ pub const MAX_CLOCK_SKEW_MS: i64 = 2_000;
 /// Maximum number of agents or targets listed by name in one description.
 pub const MAX_LISTED_NAMES: usize = 4;
 /// How long an agent may take to connect for the first time before it is reported as disconnected.
-pub(crate) const AWAY_AFTER: Duration = delays::RECONNECT;
+pub const AWAY_AFTER: Duration = delays::RECONNECT;
 
 /// The state of the connection to an agent, and the status that the agent last reported.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -33,16 +33,16 @@ pub struct LinkState {
     /// none.
     pub last_error: String,
     /// Whether all of the agent's keys have been revoked.
-    pub(crate) is_revoked: bool,
+    pub is_revoked: bool,
     /// Whether a second process keeps trying to connect as this agent.
-    pub(crate) is_cloned: bool,
+    pub is_cloned: bool,
     /// Whether the agent was invited to reach the manager by a host name.
-    pub(crate) dials_name: bool,
+    pub dials_name: bool,
     pub id: Option<Id>,
     pub last_seen: Option<Wall>,
     /// The IP addresses at both ends of the agent's latest connection. Always `None` for the
     /// built-in agent.
-    pub(crate) origin: Option<Origin>,
+    pub origin: Option<Origin>,
     /// How many milliseconds the agent's clock is ahead of the manager's, as measured in this
     /// session.
     pub clock_offset_ms: Option<i64>,
@@ -50,7 +50,7 @@ pub struct LinkState {
     pub to_fetch: u64,
     /// The end of the agent's backlog: the position (epoch and sequence number) of the newest
     /// record that it had written when it connected.
-    pub(crate) backlog_end: Option<(Epoch, u64)>,
+    pub backlog_end: Option<(Epoch, u64)>,
     /// The number of records in the agent's on-disk spool, including those that the manager has
     /// already fetched.
     pub held: u64,
@@ -71,7 +71,7 @@ pub struct LinkState {
     /// agents do not report it.
     pub path: Option<PathState>,
     /// The agent's latest evidence about its line. Older agents report none.
-    pub(crate) line: Option<LineStatus>,
+    pub line: Option<LineStatus>,
     /// If the manager can't store the agent's results, a message for the user that says why and
     /// since when.
     pub unstored: Option<String>,
@@ -100,13 +100,13 @@ impl LinkState {
 
     /// Returns the time of the last contact with a disconnected agent. This can be earlier than the
     /// time at which the dead connection was detected.
-    pub(crate) fn last_contact(&self) -> Wall {
+    pub fn last_contact(&self) -> Wall {
         self.last_seen.map_or(self.since, |seen| seen.min(self.since))
     }
 
     /// Returns since when a disconnected agent counts as away, or `None` while it may still be connecting
     /// for the first time.
-    pub(crate) fn away_since(&self, stops: &Stops, now: Wall) -> Option<Wall> {
+    pub fn away_since(&self, stops: &Stops, now: Wall) -> Option<Wall> {
         let is_from_start = self.since <= stops.started_at;
         let mut patience = AWAY_AFTER;
         if is_from_start && self.last_seen.is_some() {
@@ -126,7 +126,7 @@ impl LinkState {
     }
 
     /// Returns the kind of the first of the [`LinkState::problems`].
-    pub(crate) fn problem(&self) -> Option<Problem> {
+    pub fn problem(&self) -> Option<Problem> {
         self.described_problems().first().map(|(problem, _)| *problem)
     }
 
@@ -169,7 +169,7 @@ impl LinkState {
 
     /// Describes why the agent can't check `target` exactly as configured, or returns `None` if it
     /// can. The text is worded to follow "agent NAME".
-    pub(crate) fn caveat_for(&self, target: &Name) -> Option<String> {
+    pub fn caveat_for(&self, target: &Name) -> Option<String> {
         if self.connected && self.stale.contains(target) {
             return Some("cannot resolve the name, and probes its last known address".to_string());
         }

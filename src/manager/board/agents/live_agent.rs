@@ -33,7 +33,7 @@ pub(super) const CAUSE_WITHIN: Duration = Duration::from_secs(15);
 
 /// The state of an agent, excluding its results for individual targets.
 #[derive(Debug, Default)]
-pub(crate) struct LiveAgent {
+pub struct LiveAgent {
     pub no: AgentNo,
     pub name: Name,
     pub groups: Vec<Name>,

@@ -30,14 +30,14 @@ use crate::model::record::Record;
 use crate::model::{ByName, Epoch, Name, Wall};
 
 use holds::Vanished;
-pub(crate) use link_state::AWAY_AFTER;
+pub use link_state::AWAY_AFTER;
 pub use link_state::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
-pub(crate) use live_agent::LiveAgent;
-pub(crate) use origin::Origin;
+pub use live_agent::LiveAgent;
+pub use origin::Origin;
 
 /// The agents of the fleet.
 #[derive(Debug, Default)]
-pub(crate) struct Agents {
+pub struct Agents {
     /// In fleet file order.
     agents: Vec<LiveAgent>,
     indexes: ByName<AgentNo>,

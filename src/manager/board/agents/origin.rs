@@ -8,7 +8,7 @@ use crate::fleet::Location;
 
 /// The addresses at both ends of an agent's connection, as the manager sees them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Origin {
+pub struct Origin {
     agent: IpAddr,
     manager: IpAddr,
     /// The address that the agent reports for itself. Behind NAT, it differs from `agent`.
@@ -18,7 +18,7 @@ pub(crate) struct Origin {
 /// A private address space. The same private address can refer to different hosts in different
 /// networks, so it identifies a host only together with its `Network`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Network {
+pub enum Network {
     /// The manager's own network, including the private networks that the manager reaches without
     /// NAT.
     Home,

@@ -87,7 +87,7 @@ times!(Ongoing: since; is_of_site);
 
 /// What has been announced about a site.
 #[derive(Debug, Default)]
-pub(crate) struct SiteAlerts {
+pub struct SiteAlerts {
     /// Periods that ended before this time are not announced. It is `None` until the first
     /// evaluation, unless it was restored.
     known_from: Option<Wall>,

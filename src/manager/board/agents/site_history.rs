@@ -23,7 +23,7 @@ const REBUILD_INTERVAL: Duration = Duration::from_secs(60);
 /// The recent history of one agent's site (its host and network): restarts, network faults and
 /// disconnections.
 #[derive(Debug, Default)]
-pub(crate) struct SiteHistory {
+pub struct SiteHistory {
     pub(super) records: SiteRecords,
     pub doubts: Doubts,
     /// The agent's past disconnections from the manager, oldest first. A disconnection is added

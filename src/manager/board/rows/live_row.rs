@@ -107,11 +107,11 @@ pub struct LiveRow {
     /// When a probe last succeeded.
     pub last_success_at: Option<Wall>,
     /// When a probe last failed because of the target.
-    pub(crate) last_failure_at: Option<Wall>,
+    pub last_failure_at: Option<Wall>,
     /// The latest streaks of failed probes, each until the next success, even if they were too short for an outage.
-    pub(crate) failure_streaks: Vec<Span>,
+    pub failure_streaks: Vec<Span>,
     /// When a result last counted as slow.
-    pub(crate) last_slow_at: Option<Wall>,
+    pub last_slow_at: Option<Wall>,
     /// When the manager began tracking this pair of agent and target.
     pub created_at: Wall,
     /// Whether the agent has reported on the target since the manager began tracking this pair.
@@ -452,12 +452,12 @@ impl LiveRow {
     }
 
     /// Returns whether the target's address is known to be public.
-    pub(crate) fn is_public(&self) -> bool {
+    pub fn is_public(&self) -> bool {
         self.scope() == Some(AddressScope::Public)
     }
 
     /// Returns the address at which the agent last probed the target, if that is known.
-    pub(crate) fn address(&self) -> Option<IpAddr> {
+    pub fn address(&self) -> Option<IpAddr> {
         self.target.address.literal().map(|addr| addr.ip()).or(self.resolved)
     }
 

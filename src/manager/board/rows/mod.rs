@@ -33,12 +33,12 @@ use crate::model::record::Record;
 use crate::model::{Certificate, DownWhen, Name, Rules, Target, Wall};
 
 pub use live_row::RowState;
-pub(crate) use live_row::{LiveRow, Role, RowResult, latest_failure, latest_result};
-pub(crate) use trust::TrustHistory;
+pub use live_row::{LiveRow, Role, RowResult, latest_failure, latest_result};
+pub use trust::TrustHistory;
 
 /// The rows of the fleet, and their timelines.
 #[derive(Debug, Default)]
-pub(crate) struct Rows {
+pub struct Rows {
     /// Sorted by target name and then by agent name.
     rows: Vec<LiveRow>,
     layout: FleetLayout,

@@ -15,7 +15,7 @@ const CLOCK_TOLERANCE: Duration = Duration::from_secs(3);
 
 /// How one agent has judged the certificates at a target's current address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct TrustHistory {
+pub struct TrustHistory {
     /// When the target got that address. An earlier certificate may have been another server's.
     moved_at: Option<Wall>,
     /// When the latest certificate was shown, if it is trusted. That counts once a probe succeeds.

@@ -101,7 +101,7 @@ pub(super) struct WrongAnswers {
 
 /// A period that begins with frequent wrong answers, and ends after an hour without any.
 #[derive(Debug)]
-pub(crate) struct Episode {
+pub struct Episode {
     /// When a wrong answer was last counted while they were frequent, and when at all.
     pub frequent_at: Wall,
     pub seen_at: Wall,
@@ -212,12 +212,12 @@ impl LiveRow {
     }
 
     /// Returns whether any of the latest probes got a wrong answer.
-    pub(crate) fn has_recent_wrong_answer(&self) -> bool {
+    pub fn has_recent_wrong_answer(&self) -> bool {
         self.wrong_answers.window.count() > 0
     }
 
     /// Returns the ongoing episode of wrong answers, if any.
-    pub(crate) fn wrong_answers(&self, now: Wall) -> Option<&Episode> {
+    pub fn wrong_answers(&self, now: Wall) -> Option<&Episode> {
         self.wrong_answers.episode.as_deref().filter(|episode| !episode.is_over(now))
     }
 }
@@ -225,7 +225,7 @@ impl LiveRow {
 impl Rows {
     /// Returns the time after which all failures of `target` were wrong answers, at the agents that have ever
     /// reached it. Returns `None` if there are no such agents, or it is a heartbeat.
-    pub(crate) fn only_wrong_after(&self, target: TargetNo) -> Option<Wall> {
+    pub fn only_wrong_after(&self, target: TargetNo) -> Option<Wall> {
         let rows = self
             .views_of(target)
             .filter(|row| row.reached_at.is_some() && !row.target.kind.is_heartbeat());
@@ -236,7 +236,7 @@ impl Rows {
     ///
     /// It does if the outage had only wrong answers, with successes between them, while another agent kept
     /// getting wrong answers too.
-    pub(crate) fn is_bad_luck(&self, row: RowNo, outage: Span) -> bool {
+    pub fn is_bad_luck(&self, row: RowNo, outage: Span) -> bool {
         let answers = &self[row].wrong_answers;
         if answers.other_failure_at.max(answers.lasting_failure_at) >= Some(outage.from) {
             return false;

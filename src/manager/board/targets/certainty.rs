@@ -19,14 +19,14 @@ use crate::model::maintenance::Span;
 
 /// What the agents have delivered so far.
 #[derive(Clone, Copy)]
-pub(crate) struct TargetEvidence<'a> {
+pub struct TargetEvidence<'a> {
     pub rows: &'a Rows,
     pub agents: &'a Agents,
 }
 
 /// The inputs of an evaluation round.
 #[derive(Clone, Copy)]
-pub(crate) struct Round<'a> {
+pub struct Round<'a> {
     pub evidence: TargetEvidence<'a>,
     pub muted: &'a Muted<'a>,
     pub now: Wall,

@@ -14,7 +14,7 @@ const GAPS_MAX: usize = 256;
 
 /// The parts of a target's outages that don't count as downtime, oldest first.
 #[derive(Debug, Default)]
-pub(crate) struct Gaps(Vec<Span>);
+pub struct Gaps(Vec<Span>);
 
 times!(Gaps: 0);
 

@@ -32,7 +32,7 @@ use crate::model::{Name, Trust, Wall};
 
 /// What has been announced about a target, and the state needed to decide what to announce next.
 #[derive(Debug, Default)]
-pub(crate) struct LiveTarget {
+pub struct LiveTarget {
     pub name: Name,
     /// This is [`Condition::Gone`] after a problem whose end nobody has measured.
     pub announced: Announced,
@@ -79,7 +79,7 @@ times!(LiveTarget: announced, certificate, partial_outage, unmuted_at, lost_at, 
 
 /// The outcome of evaluating a target.
 #[derive(Debug, Default)]
-pub(crate) struct Evaluation {
+pub struct Evaluation {
     /// The changes to announce, in order.
     pub changes: Vec<Change>,
     /// Whether something must be saved even if there is nothing to announce.

@@ -25,12 +25,12 @@ const REMEMBERED_FOR: Duration = Duration::from_secs(7 * 86_400);
 
 /// The sites that used to reach one target, and fail to or have lately.
 #[derive(Debug, Default)]
-pub(crate) struct LostSites {
+pub struct LostSites {
     pub by_agent: BTreeMap<Name, LostSite>,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct LostSite {
+pub struct LostSite {
     /// The latest announced loss.
     pub latest: Option<SiteLoss>,
     /// The recent ones that have ended, for the receivers that missed them.

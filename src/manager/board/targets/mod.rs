@@ -27,15 +27,14 @@ use crate::model::{Name, Wall};
 pub(super) use certainty::{Round, TargetEvidence};
 use live_target::Evaluation;
 pub(super) use live_target::LiveTarget;
-pub use partial_outage::PARTIAL_OUTAGE_DELAY;
-pub(crate) use partial_outage::rows_with_other_certificate;
+pub use partial_outage::rows_with_other_certificate;
 
 /// Maximum number of targets that have left the fleet, and whose outages are remembered.
 const REMOVED_MAX: usize = 1_000;
 
 /// The targets that at least one agent probes.
 #[derive(Debug, Default)]
-pub(crate) struct Targets {
+pub struct Targets {
     /// Sorted by name, like the targets of the layout.
     targets: Vec<LiveTarget>,
     /// The finished outages of removed targets, kept so that they are not announced again if the target

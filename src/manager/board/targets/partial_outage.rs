@@ -22,7 +22,7 @@ pub const PARTIAL_OUTAGE_DELAY: Duration = delays::PARTIAL;
 
 /// The state of one target's partial outage.
 #[derive(Debug, Default)]
-pub(crate) struct PartialOutage {
+pub struct PartialOutage {
     pub announced: Announced,
     pub sites: LostSites,
     /// When a disagreement between the agents began that is still too short to be announced.
@@ -108,7 +108,7 @@ impl PartialOutage {
 /// pairs whose certificate differs from the first agent's. Only agents that can connect to the
 /// target and have seen a certificate are considered. Agents may report the certificates of
 /// different servers in a chain of redirects, and those aren't compared.
-pub(crate) fn rows_with_other_certificate(rows: &Rows, target: TargetNo) -> Vec<&LiveRow> {
+pub fn rows_with_other_certificate(rows: &Rows, target: TargetNo) -> Vec<&LiveRow> {
     let rows = rows.agreeing(target, Condition::Fine).into_iter();
     let mut seen = rows.filter_map(|row| Some((row, row.certificate.as_deref()?)));
     let Some((_, first)) = seen.next() else { return Vec::new() };

@@ -63,8 +63,8 @@ fn events_are_numbered_and_only_the_latest_are_kept() {
     }
     let events = b.events_after(0);
     assert_eq!(events.len(), EVENTS_MAX);
-    let last = events[EVENTS_MAX - 1].no;
-    assert_eq!(events[0].no, last + 1 - EVENTS_MAX as u64);
+    let last = events[EVENTS_MAX - 1].seq;
+    assert_eq!(events[0].seq, last + 1 - EVENTS_MAX as u64);
     assert_eq!(b.events_after(last - 2).len(), 2);
     assert!(b.events_after(last).is_empty());
 }

@@ -516,7 +516,8 @@ fn a_target_that_depends_on_a_down_target_is_unreachable() {
     assert_eq!(play.announced(), ["router down from a: connect: timed out"]);
     assert_eq!(play.verdict(41, "db"), State::Unreachable);
     assert_eq!(play.row(41, "a", "db").state, State::Unreachable);
-    assert_eq!(play.board.snapshot(at(41)).down, 1);
+    let statuses = play.board.snapshot(at(41)).statuses;
+    assert_eq!(statuses.iter().filter(|status| status.state == State::Down).count(), 1);
     // Both come back.
     play.rows(50, "a", "x+ ++ ++");
     assert_eq!(play.announced(), ["router up from a after 30s"]);

@@ -7,7 +7,7 @@ use crate::base::json::{self, Field};
 
 impl Board {
     /// Returns what a manager that saves its state `now` has stored about its agents.
-    pub(crate) fn stored_agents(&self, now: Wall) -> Vec<StoredAgent> {
+    pub fn stored_agents(&self, now: Wall) -> Vec<StoredAgent> {
         Vec::from_iter(self.agents.iter().map(|agent| StoredAgent {
             name: agent.name.clone(),
             replay_from: at(0),
@@ -21,7 +21,7 @@ impl Board {
     }
 
     /// Returns the board of a manager that starts `now`, with the `history` of each of the `agents`.
-    pub(crate) fn restarted(
+    pub fn restarted(
         &self,
         fleet: &Fleet,
         agents: &[StoredAgent],
@@ -49,7 +49,7 @@ impl Play {
     }
 
     /// The same with a `history`, and with a `change` to what is stored about each agent.
-    pub(crate) fn restart_with(
+    pub fn restart_with(
         &mut self,
         second: u64,
         history: &[Record],

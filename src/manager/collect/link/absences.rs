@@ -10,18 +10,18 @@ use crate::model::Wall;
 impl Link {
     /// Returns the agent's disconnections up to `now`. They are used to determine when the agent's
     /// location had an outage.
-    pub(crate) fn site_context(&self, now: Wall) -> SiteContext {
+    pub fn site_context(&self, now: Wall) -> SiteContext {
         lock(&self.inner).state.site_context(now)
     }
 
     /// Returns whether the agent's saved state has a disconnection whose cause is still open.
-    pub(crate) fn has_open_absence(&self) -> bool {
+    pub fn has_open_absence(&self) -> bool {
         has_open_absence(&lock(&self.inner).state)
     }
 
     /// Updates the agent's disconnections ("absences") and the verdicts on its doubts in its persistent
     /// state. Returns whether that state should be saved now.
-    pub(crate) fn update_absences(&self) -> bool {
+    pub fn update_absences(&self) -> bool {
         let now = self.manager.now();
         let mut board = self.manager.board();
         let unexplained = board.take_unexplained_absence(&self.name);

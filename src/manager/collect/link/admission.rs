@@ -83,7 +83,7 @@ impl Link {
 
     /// Updates whether the agent has a clone. A verdict from before the manager's start stands until
     /// the clone has had time to connect again.
-    pub(crate) fn check_clone(&self) {
+    pub fn check_clone(&self) {
         let now = clock::mono();
         let mut inner = lock(&self.inner);
         let was_cloned = inner.state.is_cloned;

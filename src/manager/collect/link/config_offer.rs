@@ -80,7 +80,7 @@ impl Link {
     /// Sets the limits at which the agent's line is degraded, and the latencies above which its
     /// targets are slow. The agent gets the former in reply to its next keepalive, and needs the
     /// latter to tell which successes are not routine.
-    pub(crate) fn set_thresholds(&self, agent: &FleetAgent, limits: Vec<(Name, Duration)>) {
+    pub fn set_thresholds(&self, agent: &FleetAgent, limits: Vec<(Name, Duration)>) {
         let mut inner = lock(&self.inner);
         inner.line_settings = agent.line_settings();
         inner.main_line.clone_from(&agent.main_line);
@@ -92,7 +92,7 @@ impl Link {
 
     /// Asks the agent to send its waiting results and its next ones at once. It does that whenever it
     /// gets the slow limits, so a repeated request only needs them once per keepalive.
-    pub(crate) fn request_results(&self) {
+    pub fn request_results(&self) {
         let mut inner = lock(&self.inner);
         if clock::mono() >= inner.request_at {
             inner.request_at = next_keepalive();
@@ -118,7 +118,7 @@ impl Link {
     }
 
     /// Blocks until the agent has applied or rejected its configuration, or until `deadline`.
-    pub(crate) fn wait_until_configured(&self, deadline: Mono) {
+    pub fn wait_until_configured(&self, deadline: Mono) {
         self.wait_for(deadline, |inner| {
             let has_answered = !inner.is_config_pending() || inner.shown.rejected.is_some();
             has_answered.then_some(())

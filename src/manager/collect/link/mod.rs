@@ -223,7 +223,7 @@ impl Link {
 
     /// Tells the agent that its internet connection is not down, to correct the agent's guess that
     /// it is.
-    pub(crate) fn overrule_guess(&self) {
+    pub fn overrule_guess(&self) {
         let mut inner = lock(&self.inner);
         // Check that the agent is still connected and reports the state of its network (`path`). An
         // older agent may have connected since the caller's check. Older agents don't report this
@@ -251,7 +251,7 @@ impl Link {
     }
 
     /// Returns whether results that the agent saved before it connected may still arrive.
-    pub(crate) fn awaits_backlog(&self) -> bool {
+    pub fn awaits_backlog(&self) -> bool {
         self.contact != Contact::BuiltIn && lock(&self.inner).backlog.end.is_some()
     }
 
@@ -291,7 +291,14 @@ impl Link {
                 Contact::Dial(address) => {
                     let resolver = &self.manager.resolver;
                     let me = self.manager.me();
-                    channel::dial(resolver, address, self.current_keys(), &mut key_index, &me)
+                    channel::dial(
+                        resolver,
+                        address,
+                        self.current_keys(),
+                        &mut key_index,
+                        &me,
+                        &mut |_| {},
+                    )
                 }
                 Contact::DialsIn => {
                     // If the manager ended the last session deliberately (`renewed`), give the
@@ -498,12 +505,7 @@ impl Link {
         self.manager.notifier.notify();
     }
 
-    /// Shifts the link's timestamps by `by_ms` milliseconds after a step of the manager's clock.
-    pub fn move_times(&self, by_ms: i64) {
-        self.follow_clock_step(ClockStep { since: Wall(0), by_ms }, ClockAge::Unset);
-    }
-
-    pub(crate) fn follow_clock_step(&self, step: ClockStep, age: ClockAge) {
+    pub fn follow_clock_step(&self, step: ClockStep, age: ClockAge) {
         let now = self.manager.now();
         self.with(|inner| {
             inner.state.follow_clock_step(step, age, now);
@@ -529,12 +531,12 @@ impl Link {
     }
 
     /// Returns the state of the connection, for evaluation and display.
-    pub(crate) fn shown(&self) -> board::LinkState {
+    pub fn shown(&self) -> board::LinkState {
         lock(&self.inner).link_state()
     }
 
     /// Returns whether the agent's state has changed in a way that its stored records don't show.
-    pub(crate) fn has_unsaved_news(&self) -> bool {
+    pub fn has_unsaved_news(&self) -> bool {
         let inner = lock(&self.inner);
         // Without targets, no records show that the agent was connected.
         let is_idle = self.manager.board().row_states(&self.name).is_empty();

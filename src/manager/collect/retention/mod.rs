@@ -111,7 +111,7 @@ impl Shared {
     }
 
     /// Like [`Shared::save_runs`], but only for the agents that have a run that was never saved.
-    pub(crate) fn save_new_runs(&self) {
+    pub fn save_new_runs(&self) {
         if let Err(error) = self.each_history(History::save_new_runs) {
             self.report_failure(format!("history: {error}"));
         }
@@ -352,8 +352,8 @@ impl Shared {
 
     /// Compacts a segment of a history into summaries, none of which crosses the `boundaries`.
     fn compact(&self, id: Id, segment: &Segment, mut boundaries: Vec<InFlight>) -> Result<()> {
-        let epoch = segment.base.epoch;
-        let sequence_range = segment.base.last + 1..segment.last;
+        let epoch = segment.header.epoch;
+        let sequence_range = segment.header.last + 1..segment.last;
         for cursors in exported(self.data())? {
             let Some(&cursor) = cursors.get(&(id, epoch)) else { continue };
             if sequence_range.contains(&cursor) {

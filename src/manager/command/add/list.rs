@@ -9,7 +9,7 @@ use crate::base::error::{Context, Error, Result};
 use crate::base::text::{encoding, format_list, limit_lines};
 use crate::base::units::format_size;
 use crate::config::FLEET_BYTES_MAX;
-use crate::fleet::{DisabledRows, Fleet, List, is_json, parse_list, parse_list_with};
+use crate::fleet::{DisabledRows, Fleet, List, is_json, parse_list};
 use crate::model::Name;
 
 /// Maximum number of errors that are shown for input that is mostly unreadable.
@@ -49,7 +49,7 @@ pub(in crate::manager::command) fn add_list(
     text: &str,
     group: Option<&Name>,
 ) -> Result<AddOutcome> {
-    let list = parse_list(text, fleet, group).map_err(Error::new);
+    let list = parse_list(text, fleet, group, DisabledRows::Probe).map_err(Error::new);
     list.and_then(|list| add_parsed(fleet, list, group)).map_err(|it| with_example(it, text))
 }
 
@@ -59,7 +59,7 @@ pub(in crate::manager::command) fn convert_list(
     text: &str,
 ) -> Result<AddOutcome> {
     fleet.targets.clear();
-    let list = parse_list_with(text, fleet, None, DisabledRows::Pause)?;
+    let list = parse_list(text, fleet, None, DisabledRows::Pause)?;
     let mut outcome = add_parsed(fleet, list, None)?;
     let paused = fleet.targets.iter().filter(|target| target.paused);
     let names: Vec<&str> = paused.map(|target| target.name.as_str()).collect();

@@ -69,7 +69,7 @@ A LIST is a table, a hosts file, or lines such as NAME=HOST:PORT. A row without
 a port is pinged too, unless another row gives its host a port. With a LIST,
 --set applies only to the new targets.
 The exit code is 1 if a line can't be parsed.",
-    free_max: TARGETS_MAX,
+    positionals_max: TARGETS_MAX,
 };
 
 /// Runs the `add` command, which adds the targets from the command line or stdin to the fleet file.

@@ -19,7 +19,7 @@ pub(in crate::manager::command) fn dry_run(
     add: &dyn Fn(&mut Fleet) -> Result<AddOutcome>,
 ) -> Result<(AddOutcome, Fleet)> {
     let (mut fleet, _) =
-        fleet_file::revise(path, None, KeyRule::Waived, |fleet| Ok(fleet.clone()))?;
+        fleet_file::change(path, None, KeyRule::Waived, |fleet| Ok(fleet.clone()))?;
     let mut outcome = add(&mut fleet)?;
     if !outcome.added.is_empty() {
         fleet_file::check_edited(&fleet.to_json(), path, KeyRule::Waived)?;

@@ -35,7 +35,7 @@ const LISTED_ALIASES_MAX: usize = 100;
 #[derive(Debug, Default)]
 pub struct AddOutcome {
     /// The names of the new targets.
-    pub(crate) added: Vec<String>,
+    pub added: Vec<String>,
     /// A line with the name and address of each new target.
     listing: Vec<String>,
     /// The new targets that were given to the built-in agent, because their site is no group.
@@ -78,7 +78,7 @@ pub struct AddOutcome {
 
 impl AddOutcome {
     /// Returns hints about anything in the new targets that may surprise the user.
-    pub(crate) fn hints(&self) -> Vec<String> {
+    pub fn hints(&self) -> Vec<String> {
         let mut hints = self.ignored.clone();
         if !self.lacking_settings.is_empty() {
             let names = format_list(&self.lacking_settings, LISTED_ALIASES_MAX);
@@ -210,7 +210,7 @@ impl AddOutcome {
 
     /// Records who will probe the new targets, which are the last ones of `fleet`, and any warnings
     /// about their settings.
-    pub(crate) fn describe_new_targets(&mut self, fleet: &Fleet, placements: &Placements) {
+    pub fn describe_new_targets(&mut self, fleet: &Fleet, placements: &Placements) {
         let first_new = fleet.targets.len() - self.added.len();
         let added = &fleet.targets[first_new..];
         self.warnings.clear();

@@ -60,7 +60,7 @@ impl<'a> Console<'a> {
     }
 
     /// Like [`Console::new`], but wraps messages if stdout is a terminal.
-    pub(crate) fn on_stdout(lines: &'a Lines, out: &'a mut io::Stdout) -> Console<'a> {
+    pub fn on_stdout(lines: &'a Lines, out: &'a mut io::Stdout) -> Console<'a> {
         Console { columns: terminal::columns(), ..Console::new(lines, out) }
     }
 

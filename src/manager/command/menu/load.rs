@@ -97,8 +97,9 @@ impl Menu<'_> {
         path: &Path,
         target: &str,
     ) -> io::Result<Attempt> {
-        let checked = fleet_file::change(path, KeyRule::Waived, |fleet| add_line(fleet, target))
-            .and_then(|lines| Ok((lines, fleet_file::check(path, self.key_rule)?)));
+        let checked =
+            fleet_file::change(path, None, KeyRule::Waived, |fleet| add_line(fleet, target))
+                .and_then(|(lines, _)| Ok((lines, fleet_file::check(path, self.key_rule)?)));
         let (lines, fleet) = match checked {
             Ok(checked) => checked,
             Err(error) => {
@@ -303,7 +304,7 @@ impl Menu<'_> {
         path: &Path,
         change: impl Fn(&mut Fleet) -> Result<T>,
     ) -> Result<T> {
-        let revised = fleet_file::revise(path, Some(&self.data), self.key_rule, |fleet| {
+        let revised = fleet_file::change(path, Some(&self.data), self.key_rule, |fleet| {
             change(fleet).inspect(|_| editor::set_zone_of_new_file(fleet, path, self.zone.as_ref()))
         });
         revised.map(|(output, _)| output)

@@ -72,17 +72,12 @@ enum MainInput {
 }
 
 impl Menu<'_> {
-    /// Runs the menu until the user exits or the input ends.
+    /// Offers to load `list`, and runs the menu until the user exits or the input ends.
     ///
     /// # Errors
     ///
     /// Fails if the output can't be written, for example because the pipe was closed.
-    pub fn run(&self, console: &mut Console<'_>) -> io::Result<()> {
-        self.run_with(None, console)
-    }
-
-    /// Like [`Menu::run`], but first offers to load `list`.
-    pub(super) fn run_with(&self, list: Option<List>, console: &mut Console<'_>) -> io::Result<()> {
+    pub(super) fn run(&self, list: Option<List>, console: &mut Console<'_>) -> io::Result<()> {
         hint::IS_IN_MENU.set(true);
         let offered = match list {
             Some(list) if self.confirms && self.core.is_some() => {

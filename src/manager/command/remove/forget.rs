@@ -188,7 +188,7 @@ fn selects_directly(selector: &str, target: &FleetTarget) -> bool {
 /// Handles a [`HAS_DATA`] request. Returns the `selectors` for which there is recorded history, one
 /// per line. A selector has history if it matches a removed target or agent, or a group that has
 /// ever contained one.
-pub(crate) fn handle_has_data(core: &Core, selectors: &[&str]) -> String {
+pub fn handle_has_data(core: &Core, selectors: &[&str]) -> String {
     let mut matching = selectors.to_vec();
     matching.retain(|text| {
         text.parse().is_ok_and(|pattern| core.has_data_for(&pattern))
@@ -199,7 +199,7 @@ pub(crate) fn handle_has_data(core: &Core, selectors: &[&str]) -> String {
 
 /// Handles a [`FORGET`] request, which asks the running manager to hide the recorded data of
 /// removed targets. The response says what was hidden and deleted, and what stays on disk.
-pub(crate) fn handle_forget(core: &Arc<Core>, words: &[&str]) -> Result<String> {
+pub fn handle_forget(core: &Arc<Core>, words: &[&str]) -> Result<String> {
     let mut words = words.iter();
     let selectors: Vec<&str> =
         words.by_ref().copied().take_while(|word| *word != SEPARATOR).collect();

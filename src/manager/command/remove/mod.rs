@@ -53,7 +53,7 @@ pub const REMOVE: Program = Program {
            history is kept, and so is the previous fleet file, until the next edit.\n\
            --with-data needs the running manager, and also accepts what was removed earlier. For a \
            group, it deletes only the time that targets spent in that group.",
-    free_max: TARGETS_MAX,
+    positionals_max: TARGETS_MAX,
 };
 
 /// Runs the `remove` command, which removes the matching entries from the fleet file. Their history

@@ -51,7 +51,7 @@ pub(super) const PROGRAM: Program = Program {
            of a new installation. Without arguments, a new installation asks for all three, and \
            offers hosts to ping, with which it watches your internet line. Other \
            users can see arguments, but not answers.",
-    free_max: TARGETS_MAX,
+    positionals_max: TARGETS_MAX,
 };
 
 pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {

@@ -47,7 +47,7 @@ impl Webhook {
 
     /// Returns whether `rule` posts to this webhook. `environment` has the manager's variables.
     fn is_used_by(&self, rule: &AlertRule, fleet: &Fleet, environment: Environment<'_>) -> bool {
-        let endpoint = match &rule.way {
+        let endpoint = match &rule.method {
             DeliveryMethod::Webhook { url, .. } => url.resolve(environment).ok(),
             DeliveryMethod::WebhookFile { file, .. } => {
                 let bytes = READ.run(&fleet.base.join(file), b"").ok().flatten();
@@ -98,7 +98,7 @@ pub(super) fn add_and_test(
     if let Some(rule) = existing {
         // The test itself warns about JSON.
         let advice = webhook_format::advise(Some(rule), rule, &fleet.base)
-            .filter(|_| rule.form() != Some(&PayloadFormat::Json));
+            .filter(|_| rule.format() != Some(&PayloadFormat::Json));
         if let Some(Advice::Hint(hint)) = advice {
             super::print(&hint);
         }

@@ -16,7 +16,7 @@ use crate::model::maintenance::Span;
 const CONTACT_SPACING: Duration = Duration::from_secs(15);
 
 /// The evidence about a disconnection that has ended, once the agent has delivered its backlog.
-pub(crate) struct Disconnection<'a> {
+pub struct Disconnection<'a> {
     pub span: Span,
     /// The timeline of the agent's site.
     pub site: SiteTimeline,
@@ -35,7 +35,7 @@ pub(crate) struct Disconnection<'a> {
 }
 
 /// What the agent has measured for one of its targets.
-pub(crate) struct RowHistory<'a> {
+pub struct RowHistory<'a> {
     pub timeline: &'a Timeline,
     pub interval: Duration,
     pub is_public: bool,
@@ -43,7 +43,7 @@ pub(crate) struct RowHistory<'a> {
 }
 
 /// The connection of another remote agent.
-pub(crate) struct OtherAgent {
+pub struct OtherAgent {
     /// When its current connection began, or `None` if it is disconnected.
     pub connected_since: Option<Wall>,
     /// The starts of its recent disconnections.
@@ -133,7 +133,7 @@ impl Disconnection<'_> {
 
 /// An agent that is disconnected now.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Away {
+pub struct Away {
     /// The time of its last message.
     pub since: Wall,
     /// When the manager noticed that the connection had ended.
@@ -156,7 +156,7 @@ impl Away {
 
 /// What is known about the manager's own ability to reach its agents.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct OwnSite {
+pub struct OwnSite {
     /// When the built-in agent lost its network, while that lasts.
     pub offline_since: Option<Wall>,
     pub is_lan_down: bool,

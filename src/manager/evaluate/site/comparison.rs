@@ -27,7 +27,7 @@ const LOSS_TOLERANCE: Duration = Duration::from_secs(600);
 
 /// A period in which an agent doubted its line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct DoubtedPeriod {
+pub struct DoubtedPeriod {
     /// The doubt as the agent last recorded it, with its start on the agent's clock.
     pub doubt: Doubt,
     /// The period on the manager's clock. It may end at [`Wall::ONGOING`].
@@ -40,7 +40,7 @@ times!(DoubtedPeriod: span, recorded_at; doubt);
 
 /// What the manager has decided about a doubt, or about a symptom on the path to itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Verdict {
+pub struct Verdict {
     /// The start of the doubt on the agent's clock, or of the loss on the manager's.
     pub since: Wall,
     /// Whether the line was down. Otherwise the outages of the targets count.
@@ -115,7 +115,7 @@ impl DoubtedPeriod {
 
 /// What witnesses saw of a lost target. If they differ, the one that is listed last counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Testimony {
+pub enum Testimony {
     /// No witness probes the target.
     Absent,
     /// A result that is still to come may help.
@@ -126,7 +126,7 @@ pub(crate) enum Testimony {
 
 /// A public target that stopped when the doubt began.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct LostTarget {
+pub struct LostTarget {
     pub ip: IpAddr,
     pub testimony: Testimony,
     /// Whether it is at the manager's place.
@@ -135,7 +135,7 @@ pub(crate) struct LostTarget {
 
 /// Whether the manager could be reached from the internet during a doubt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Presence {
+pub enum Presence {
     Present,
     /// It was not running for most of the time.
     Stopped,
@@ -146,7 +146,7 @@ pub(crate) enum Presence {
 
 /// The evidence from other places about one doubt.
 #[derive(Debug, Clone)]
-pub(crate) struct Comparison {
+pub struct Comparison {
     pub doubt: Doubt,
     pub lost: Vec<LostTarget>,
     pub manager: Presence,

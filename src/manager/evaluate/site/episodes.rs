@@ -15,7 +15,7 @@ use crate::model::stats::Spans;
 use crate::model::symptom::{Grade, Symptom};
 
 /// Trouble belongs to one episode if it pauses for less than this.
-pub(crate) const EPISODE_PAUSE: Duration = Duration::from_secs(1800);
+pub const EPISODE_PAUSE: Duration = Duration::from_secs(1800);
 /// How often the copy is renewed during an episode. A restart replays far more than this.
 const COPY_INTERVAL: Duration = Duration::from_secs(900);
 /// How long an episode is remembered after its end, for a receiver that has quiet hours.
@@ -37,7 +37,7 @@ object_fields!(Episode: from, closed_at);
 
 /// What is wrong with a site now. The times are those of its open alerts.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Troubles {
+pub struct Troubles {
     pub poor_since: Option<Wall>,
     pub unstable_since: Option<Wall>,
     /// See [`CurrentLine::is_calm`](super::CurrentLine::is_calm).
@@ -46,7 +46,7 @@ pub(crate) struct Troubles {
 
 /// A site's latest episode of each kind, and what happened during them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Episodes {
+pub struct Episodes {
     /// A poor line, whatever its symptoms and their grade.
     poor: Option<Episode>,
     /// Outages, whether they were announced singly, as a series, or as an unstable site.

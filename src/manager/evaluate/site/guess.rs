@@ -21,7 +21,7 @@ const WITNESS_WITHIN: Duration = Duration::from_secs(10);
 
 /// An agent's unconfirmed suspicion that its internet connection is down.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Guess {
+pub struct Guess {
     /// When the agent's internet connection appeared to go down.
     since: Wall,
     /// When the manager learned that the agent suspects an outage of its internet connection.
@@ -33,7 +33,7 @@ pub(crate) struct Guess {
 times!(Guess: since, reported_at, review_at; is_overruled);
 
 /// Returns whether `path` has an outage of the line that is only a guess.
-pub(crate) fn is_guess(path: PathState) -> bool {
+pub fn is_guess(path: PathState) -> bool {
     path.line.is_some_and(|fault| fault.evidence == PathEvidence::Guess)
 }
 

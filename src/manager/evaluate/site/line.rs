@@ -64,7 +64,7 @@ words! {
 
 /// A site's line as it is now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct CurrentLine {
+pub struct CurrentLine {
     pub state: LineState,
     /// When the line went down or degraded. It is `None` in the other states.
     pub since: Option<Wall>,
@@ -101,7 +101,7 @@ pub(crate) struct CurrentLine {
 
 /// What the connection to an agent shows about its line.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct LineLink {
+pub struct LineLink {
     pub is_connected: bool,
     /// When the agent lost its network, while that lasts.
     pub offline_since: Option<Wall>,
@@ -116,7 +116,7 @@ pub(crate) struct LineLink {
 
 /// The current state of an agent's anchors, the targets that are configured to test its line.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Anchors {
+pub struct Anchors {
     pub is_any_responding: bool,
     /// Since when all of them have been down, if they are.
     pub down_since: Option<Wall>,
@@ -124,7 +124,7 @@ pub(crate) struct Anchors {
 
 /// What an agent has reported about its own network.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Connectivity {
+pub enum Connectivity {
     Online,
     OfflineSince(Wall),
 }
@@ -140,7 +140,7 @@ impl Connectivity {
 /// and an outage lasts until there is evidence of its end.
 ///
 /// An agent's anchors decide if it has any, and otherwise what it has `reported`.
-pub(crate) fn offline_since(
+pub fn offline_since(
     previous: Option<Wall>,
     anchors: Option<Anchors>,
     reported: Option<Connectivity>,
@@ -307,7 +307,7 @@ impl CurrentLine {
 
 /// The hops that replied to a trace, and the time at which it was recorded.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct DatedTrace {
+pub struct DatedTrace {
     pub at: Wall,
     pub hops: Vec<Hop>,
 }
@@ -318,10 +318,7 @@ object_fields!(DatedTrace: at, hops);
 
 /// Returns the hops of the first of `traces` that was made during `span`, or none if there is no such
 /// trace. Those of a routing loop end with the first router that repeats.
-pub(crate) fn trace_during<'t>(
-    traces: impl Iterator<Item = &'t DatedTrace>,
-    span: Span,
-) -> &'t [Hop] {
+pub fn trace_during<'t>(traces: impl Iterator<Item = &'t DatedTrace>, span: Span) -> &'t [Hop] {
     let until = span.until.after(TRACED_WITHIN);
     let during = traces.filter(|trace| Span { until, ..span }.contains(trace.at));
     let hops: &[Hop] = during.min_by_key(|trace| trace.at).map_or(&[], |trace| &trace.hops);
@@ -341,7 +338,7 @@ fn loop_start(hops: &[Hop]) -> Option<&Hop> {
 }
 
 /// Describes where a trace ended, as in `the path ends after hop 4, 198.51.100.9`.
-pub(crate) fn describe_trace(hops: &[Hop]) -> Option<String> {
+pub fn describe_trace(hops: &[Hop]) -> Option<String> {
     let start = loop_start(hops);
     let Hop { hop, address } = start.or(hops.last())?;
     let reason = if start.is_some() { ", where a routing loop begins" } else { "" };
@@ -384,7 +381,7 @@ fn part_after(quality: &LineQuality, at: Wall, from: Wall) -> LineQuality {
 
 /// What an agent's records show about its line, apart from outages.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct LineRecords {
+pub struct LineRecords {
     degraded: DegradedPeriods,
     pub(super) coverage: Coverage,
     /// The site's addresses after each change, oldest first.

@@ -65,31 +65,31 @@ use crate::model::stats::Spans;
 use crate::model::symptom::Symptom;
 use crate::model::{PathEvidence, RouterState, Versioned, Wall};
 
-pub(crate) use absence::{Away, Disconnection, OtherAgent, OwnSite, RowHistory};
-pub(crate) use comparison::{Comparison, DoubtedPeriod, LostTarget, Presence, Testimony, Verdict};
-pub(crate) use episodes::{EPISODE_PAUSE, Episodes, Troubles};
-pub(crate) use guess::{Guess, is_guess};
-pub(crate) use line::{
+pub use absence::{Away, Disconnection, OtherAgent, OwnSite, RowHistory};
+pub use comparison::{Comparison, DoubtedPeriod, LostTarget, Presence, Testimony, Verdict};
+pub use episodes::{EPISODE_PAUSE, Episodes, Troubles};
+pub use guess::{Guess, is_guess};
+pub use line::{
     Anchors, Connectivity, CurrentLine, DatedTrace, LineLink, LineState, describe_trace,
     offline_since, trace_during,
 };
-pub(crate) use quality::QualitySummary;
+pub use quality::QualitySummary;
 use records::Recorded;
-pub(crate) use records::{SiteRecords, network_faults};
-pub(crate) use symptoms::DegradedPeriod;
-pub(crate) use total::{Total, is_of_backup};
+pub use records::{SiteRecords, network_faults};
+pub use symptoms::DegradedPeriod;
+pub use total::{Total, is_of_backup};
 
 /// How long a disconnection or a pause in probing must last to count as an outage without further
 /// evidence. Also, an outage that is shorter than this is merged into any outage that directly
 /// precedes or follows it.
-pub(crate) const SIGNIFICANT: Duration = Duration::from_secs(30);
+pub const SIGNIFICANT: Duration = Duration::from_secs(30);
 /// An agent that is stopped for at least this long is considered to have had an outage, rather than
 /// an ordinary restart.
-pub(crate) const RESTART_MAX: Duration = Duration::from_secs(10);
+pub const RESTART_MAX: Duration = Duration::from_secs(10);
 /// How long after a site's return to its main line a slow minute may still be the backup line's.
 const BACKUP_LAG: Duration = Duration::from_secs(120);
 /// The evidence for an outage that [is unrouted](SiteOutage::is_unrouted).
-pub(crate) const NO_ROUTE: &str = "the agent's host lost its default route";
+pub const NO_ROUTE: &str = "the agent's host lost its default route";
 
 words! {
     /// The cause of an outage at an agent's site. If outages overlap, the cause that is listed
@@ -107,7 +107,7 @@ words! {
 
 /// A period in which a site (an agent's location) was down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct SiteOutage {
+pub struct SiteOutage {
     pub from: Wall,
     /// The end of the outage, or [`Wall::ONGOING`].
     pub until: Wall,
@@ -223,10 +223,7 @@ impl SiteOutage {
 }
 
 /// Describes what an agent observed when it concluded that its LAN or internet connection was down.
-pub(crate) fn describe_evidence(
-    evidence: PathEvidence,
-    router: Option<RouterState>,
-) -> &'static str {
+pub fn describe_evidence(evidence: PathEvidence, router: Option<RouterState>) -> &'static str {
     match evidence {
         PathEvidence::Gateway => "the router did not answer",
         PathEvidence::Provider if router.is_some_and(|state| state != RouterState::Up) => {
@@ -240,7 +237,7 @@ pub(crate) fn describe_evidence(
 
 /// A period in which the manager had no connection to an agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Absence {
+pub struct Absence {
     /// The period of the disconnection. It ends at the reconnection, or at [`Wall::ONGOING`] if there has
     /// been none.
     pub span: Span,
@@ -257,7 +254,7 @@ times!(Absence: span; follows_contact, is_unexplained);
 
 /// What the manager knows about an agent's location, beyond what is in the agent's own records.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct SiteContext {
+pub struct SiteContext {
     /// The agent's disconnections, oldest first.
     pub absences: Vec<Absence>,
     /// What the manager has decided about the agent's doubts, and about losses on the path to it.
@@ -307,7 +304,7 @@ impl SiteContext {
 /// The availability of a site (an agent's location) over time. The site's state is unknown outside
 /// the periods in `running` and `outages`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct SiteTimeline {
+pub struct SiteTimeline {
     /// The periods in which the agent is known to have run, sorted and disjoint.
     pub running: Vec<Span>,
     /// The parts of `running` in which the agent had nothing to test its line with.
@@ -409,14 +406,14 @@ impl SiteTimeline {
     }
 
     /// Returns when the site will have worked for [`STARTS_WITHIN`] in total since the time `from`.
-    pub(crate) fn grace_end(&self, from: Wall) -> Wall {
+    pub fn grace_end(&self, from: Wall) -> Wall {
         let cuts = self.outages.iter().map(|it| (it.span(), it.cause == SiteCause::Host));
         grace_end(from, cuts, STARTS_WITHIN)
     }
 
     /// If packet loss or an earlier outage can explain the failure of the name servers that was noticed
     /// `at` that time, returns until when they may take to return.
-    pub(crate) fn lookups_due_at(&self, at: Wall) -> Option<Wall> {
+    pub fn lookups_due_at(&self, at: Wall) -> Option<Wall> {
         let mut losses = self.degraded.iter().filter(|it| it.condition.symptom == Symptom::Loss);
         if losses.any(|period| period.span().contains(at)) {
             return Some(self.grace_end(at));
@@ -553,7 +550,7 @@ impl SiteTimeline {
 }
 
 /// Groups `outages` by their culprits, in the order in which those first occurred. No group is empty.
-pub(crate) fn group_by_cause(outages: &[SiteOutage]) -> Vec<Vec<SiteOutage>> {
+pub fn group_by_cause(outages: &[SiteOutage]) -> Vec<Vec<SiteOutage>> {
     let mut groups: Vec<Vec<SiteOutage>> = Vec::new();
     for &outage in outages {
         match groups.iter_mut().find(|alike| alike[0].is_like(&outage)) {

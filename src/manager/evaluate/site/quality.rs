@@ -20,7 +20,7 @@ const EXPLAINING: RangeInclusive<f64> = 0.5..=2.0;
 /// The quality of a line over any period. Each measurement is weighted by its duration, because the
 /// agent pings faster while it suspects loss.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct QualitySummary {
+pub struct QualitySummary {
     /// The lost and the total milliseconds, in periods whose loss was confirmed.
     pub(super) confirmed: Ratio,
     unconfirmed: Ratio,
@@ -56,13 +56,13 @@ impl WeightedMean {
 }
 
 impl QualitySummary {
-    pub(crate) fn lan_explains_delay(&self) -> bool {
+    pub fn lan_explains_delay(&self) -> bool {
         let (Some(gateway), Some(all)) = (self.gateway(), self.latency()) else { return false };
         gateway.p50_us >= NOTABLE_US
             && EXPLAINING.contains(&(gateway.p50_us as f64 / all.p50_us as f64))
     }
 
-    pub(crate) fn lan_explains_loss(&self) -> bool {
+    pub fn lan_explains_loss(&self) -> bool {
         let Some(gateway) = self.gateway() else { return false };
         let loss = gateway.loss().fraction();
         loss >= NOTABLE_LOSS && EXPLAINING.contains(&(loss / self.loss().fraction()))

@@ -37,7 +37,7 @@ const FAULT_LIFETIME: Duration = Duration::from_secs(3600);
 
 /// What an agent's stored records show about the availability of its site (the agent's location).
 #[derive(Debug, Clone, Default)]
-pub(crate) struct SiteRecords {
+pub struct SiteRecords {
     /// The runs of the agent process, in the order in which their first records arrived.
     runs: Vec<Run>,
     /// The finished outages of the LAN and the internet connection, and the periods in which the
@@ -578,7 +578,7 @@ fn confirmed_outage(period: &DoubtedPeriod, context: &SiteContext) -> Option<Sit
 
 /// Returns the outages of the LAN and the line that the agent has measured, or that its doubts have
 /// turned out to be, and those of its host.
-pub(crate) fn network_faults(
+pub fn network_faults(
     histories: &[&SiteRecords],
     context: &SiteContext,
     now: Wall,

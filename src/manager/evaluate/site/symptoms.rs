@@ -21,7 +21,7 @@ const DROP_OUTS_MIN: u64 = 3;
 
 /// A period in which a line had one symptom.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct DegradedPeriod {
+pub struct DegradedPeriod {
     pub from: Wall,
     /// The end, or [`Wall::ONGOING`].
     pub until: Wall,

@@ -11,7 +11,7 @@ use crate::model::stats::Spans;
 
 /// The total of some incidents at one site.
 #[derive(Debug, Default)]
-pub(crate) struct Total {
+pub struct Total {
     /// The periods that count. Overlapping symptoms are one, and an outage doesn't split it.
     pub periods: Vec<Span>,
     /// Their time. That of symptoms leaves out the time in which the site was down, and that of the line's
@@ -79,7 +79,7 @@ impl SiteTimeline {
 
 /// Returns whether a symptom in this `place` is the backup line's, because most of its `span` lies in the
 /// periods on `backup`. It then doesn't count against the main line.
-pub(crate) fn is_of_backup(place: LossPlace, span: Span, backup: &[Span]) -> bool {
+pub fn is_of_backup(place: LossPlace, span: Span, backup: &[Span]) -> bool {
     let on_backup: Duration =
         backup.iter().filter_map(|it| it.overlap(span)).map(Span::length).sum();
     place == LossPlace::Line && 2 * on_backup > span.length()

@@ -27,7 +27,7 @@ const WAITING_MAX: usize = 4096;
 
 /// A probe that got no response, not even a refusal.
 #[derive(Debug, Clone)]
-pub struct Silence<K> {
+pub struct Unanswered<K> {
     pub target: K,
     /// An identifier for the probed host, as returned by [`crate::probe::schedule::host_no`].
     pub host: u64,
@@ -37,7 +37,7 @@ pub struct Silence<K> {
 
 #[derive(Debug)]
 struct Waiting<K, T> {
-    silence: Silence<K>,
+    probe: Unanswered<K>,
     /// Whether this failure may have been caused by a brief network outage. If so, neither the
     /// target nor the agent's network is blamed for it until the target's next result arrives.
     is_deferred: bool,
@@ -75,21 +75,6 @@ struct Route {
     fails: Option<Mono>,
     /// Failures of probes that started before this time may have been caused by a network outage.
     deferred_until: Mono,
-}
-
-/// What is known about the state of the agent's network.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct NetworkState {
-    /// When the agent's network failed, or `None` if it is not considered down. If several parts of
-    /// the network are unreachable, such as the LAN and the internet, this is when the first one
-    /// failed.
-    pub fails: Option<Mono>,
-    /// Whether the cause of any failed probe is still undecided. A failure is attributed to its
-    /// target only once another host has responded, which shows that the agent's network works.
-    pub is_open: bool,
-    /// Whether any host has ever responded to this agent, which shows that its network has worked
-    /// at least once.
-    pub has_worked: bool,
 }
 
 /// Infers the state of an agent's network from the agent's probe results. `K` identifies a target,
@@ -138,7 +123,7 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
             return;
         }
         let is_affected = |waiting: &Waiting<K, T>| {
-            let Silence { distance: failed_distance, began: failed_began, .. } = waiting.silence;
+            let Unanswered { distance: failed_distance, began: failed_began, .. } = waiting.probe;
             waiting.is_open() && failed_distance <= distance && failed_began <= began
         };
         let first_failures =
@@ -166,27 +151,25 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         if !self.known_silent.is_empty() {
             self.known_silent.remove(target);
         }
-        for waiting in self.waiting.iter_mut().filter(|w| w.silence.target == *target) {
+        for waiting in self.waiting.iter_mut().filter(|w| w.probe.target == *target) {
             waiting.worked.get_or_insert(false);
         }
     }
 
     /// Records the result of a probe that got no response. The result is buffered until `decided`
     /// returns it.
-    pub fn silent(&mut self, silence: Silence<K>, result: T) {
-        let route = self.ways[silence.distance as usize];
-        let is_known_unresponsive = self.known_silent.contains(&silence.target);
-        let is_next =
-            self.waiting.iter().any(|w| w.is_deferred && w.silence.target == silence.target);
-        let is_deferred =
-            !is_known_unresponsive && !is_next && silence.began < route.deferred_until;
+    pub fn silent(&mut self, probe: Unanswered<K>, result: T) {
+        let route = self.ways[probe.distance as usize];
+        let is_known_unresponsive = self.known_silent.contains(&probe.target);
+        let is_next = self.waiting.iter().any(|w| w.is_deferred && w.probe.target == probe.target);
+        let is_deferred = !is_known_unresponsive && !is_next && probe.began < route.deferred_until;
         let worked = match route.fails {
             Some(_) => Some(false),
             None if is_deferred => None,
-            None => (is_known_unresponsive || route.heard >= Some(silence.began)).then_some(true),
+            None => (is_known_unresponsive || route.heard >= Some(probe.began)).then_some(true),
         };
         self.changes += 1;
-        self.waiting.push(Waiting { silence, is_deferred, is_next, worked, result });
+        self.waiting.push(Waiting { probe, is_deferred, is_next, worked, result });
     }
 
     /// Decides whether the agent's network caused the buffered failures. The decision is deferred
@@ -197,10 +180,9 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
     /// private addresses and public addresses.
     pub fn settle(&mut self, may_answer: impl Fn(AddressScope) -> bool, now: Mono) {
         for distance in AddressScope::ALL {
-            let is_pending = |w: &Waiting<K, T>| w.is_open() && w.silence.distance >= distance;
+            let is_pending = |w: &Waiting<K, T>| w.is_open() && w.probe.distance >= distance;
             let pending = self.waiting.iter().filter(|waiting| is_pending(waiting));
-            let Some(first_began) = pending.clone().map(|waiting| waiting.silence.began).min()
-            else {
+            let Some(first_began) = pending.clone().map(|waiting| waiting.probe.began).min() else {
                 return;
             };
             if self.ways[distance as usize].heard >= Some(first_began) {
@@ -236,67 +218,40 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         // If we know whether the network worked during a probe, apply the same answer to any
         // earlier probes of that target that are still unclassified.
         let mut later_outcomes: HashMap<K, bool> = HashMap::new();
-        for Waiting { silence, worked, .. } in self.waiting.iter_mut().rev() {
-            *worked = worked.or(later_outcomes.get(&silence.target).copied());
-            later_outcomes.extend(worked.map(|worked| (silence.target.clone(), worked)));
+        for Waiting { probe, worked, .. } in self.waiting.iter_mut().rev() {
+            *worked = worked.or(later_outcomes.get(&probe.target).copied());
+            later_outcomes.extend(worked.map(|worked| (probe.target.clone(), worked)));
         }
         let (decided, waiting): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.waiting).into_iter().partition(|w| w.worked.is_some());
         self.waiting = waiting;
         self.changes += 1;
         let mut results = Vec::with_capacity(decided.len());
-        for Waiting { silence, worked, result, .. } in decided {
+        for Waiting { probe, worked, result, .. } in decided {
             let worked = worked == Some(true);
             if worked {
-                self.known_silent.insert(silence.target);
+                self.known_silent.insert(probe.target);
             } else {
-                self.known_silent.remove(&silence.target);
+                self.known_silent.remove(&probe.target);
             }
             results.push((result, worked));
         }
         results
     }
 
-    /// Removes the targets for which `is_gone` is true, and returns their buffered results.
-    pub fn forget(&mut self, is_gone: impl Fn(&K) -> bool) -> Vec<T> {
-        self.known_silent.retain(|target| !is_gone(target));
-        let all = std::mem::take(&mut self.waiting).into_iter();
-        let (gone, waiting): (Vec<_>, Vec<_>) = all.partition(|w| is_gone(&w.silence.target));
-        self.waiting = waiting;
-        gone.into_iter().map(|waiting| waiting.result).collect()
-    }
-
-    pub fn waiting(&self) -> impl Iterator<Item = &T> {
-        self.waiting.iter().map(|waiting| &waiting.result)
-    }
-
     /// Returns whether no results are buffered.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
     pub fn has_waiting(&self, target: &K) -> bool {
-        self.waiting.iter().any(|waiting| waiting.silence.target == *target)
-    }
-
-    /// Returns whether any failed probe is still waiting for a response from another host. Such a
-    /// response would prove that the agent's network works, so that the failure can be classified.
-    pub fn is_open(&self) -> bool {
-        self.waiting.iter().any(Waiting::is_open)
-    }
-
-    pub fn state(&self) -> NetworkState {
-        NetworkState {
-            fails: self.ways.iter().filter_map(|way| way.fails).min(),
-            is_open: self.is_open(),
-            has_worked: self.ways[0].heard.is_some(),
-        }
+        self.waiting.iter().any(|waiting| waiting.probe.target == *target)
     }
 }
 
 /// Returns the number of distinct hosts that the results belong to.
 fn hosts<'w, K: 'w, T: 'w>(waiting: impl Iterator<Item = &'w Waiting<K, T>>) -> usize {
-    waiting.map(|waiting| waiting.silence.host).collect::<HashSet<u64>>().len()
+    waiting.map(|waiting| waiting.probe.host).collect::<HashSet<u64>>().len()
 }
 
 #[cfg(test)]
@@ -332,7 +287,8 @@ mod tests {
                     b'x' => {
                         let host = u64::from(row.as_bytes()[0]);
                         let distance = distance(target);
-                        network.silent(Silence { target, host, distance, began }, (target, second));
+                        network
+                            .silent(Unanswered { target, host, distance, began }, (target, second));
                         heard[target] = false;
                     }
                     _ => continue,
@@ -420,18 +376,6 @@ mod tests {
             let (seen, expected): (Vec<&str>, Vec<&str>) = rows.iter().copied().unzip();
             assert_eq!(played(&seen), expected, "{what}");
         }
-    }
-
-    #[test]
-    fn a_removed_target_gives_up_its_undecided_failures() {
-        let mut network: Network<u64, &str> = Network::default();
-        for (target, result) in [(1, "kept"), (2, "removed")] {
-            let distance = AddressScope::Public;
-            network.silent(Silence { target, host: target, distance, began: Mono(S) }, result);
-        }
-        assert_eq!(network.forget(|target| *target == 2), ["removed"]);
-        assert_eq!(network.waiting().collect::<Vec<_>>(), [&"kept"]);
-        assert_eq!(network.state(), NetworkState { fails: None, is_open: true, has_worked: false });
     }
 
     /// Sites, the line, the cable and single hosts fail at random, for some seconds each.

@@ -15,14 +15,14 @@ use crate::sys::log;
 const FORMAT: u64 = 1;
 
 #[derive(Debug)]
-pub(crate) struct ArchivedDay {
+pub struct ArchivedDay {
     pub header: Header,
     pub site: DaySite,
     pub rows: Vec<DayRow>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Header {
+pub struct Header {
     pub agent: Name,
     /// The whole day, unless its first records were deleted before it was archived.
     pub span: Span,
@@ -35,7 +35,7 @@ pub(crate) struct Header {
 }
 
 #[derive(Debug)]
-pub(crate) struct DaySite {
+pub struct DaySite {
     pub past: ArchivedSite,
     pub quality: LineSamples,
 }

@@ -84,7 +84,7 @@ fn draw(pool: &mut [u64], count: u64, drawn: &mut Vec<u64>) {
 
 /// The stored form of a row's figures.
 #[derive(Debug, Clone)]
-pub(crate) struct Figures {
+pub struct Figures {
     min_us: u64,
     total: String,
     slices: String,
@@ -144,7 +144,7 @@ impl Figures {
 
 /// Builds [`Figures`]. It packs each slice at once, so that an agent's rows need little memory.
 #[derive(Default)]
-pub(crate) struct FiguresBuilder {
+pub struct FiguresBuilder {
     total: Option<Slice>,
     slices: SliceWriter,
 }

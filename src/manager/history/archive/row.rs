@@ -27,7 +27,7 @@ const CERTIFICATES_MAX: usize = 4;
 
 /// One line of a day's file.
 #[derive(Debug)]
-pub(crate) struct DayRow {
+pub struct DayRow {
     pub id: TargetId,
     /// The name and the group at the time, for a catalogue that no longer knows them.
     pub target: Name,
@@ -46,13 +46,13 @@ pub(crate) struct DayRow {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct SeenCertificate {
+pub struct SeenCertificate {
     pub at: Wall,
     pub certificate: Option<Certificate>,
 }
 
 #[derive(Debug, PartialEq)]
-pub(crate) struct CheckIn {
+pub struct CheckIn {
     pub agent_time: Wall,
     pub run: JobRun,
 }
@@ -114,7 +114,7 @@ impl DayRow {
 }
 
 #[derive(Debug)]
-pub(crate) struct PackedChanges(pub Vec<StateChange>);
+pub struct PackedChanges(pub Vec<StateChange>);
 
 impl Field for PackedChanges {
     fn read(value: &Value<'_>) -> Result<PackedChanges, String> {
@@ -141,7 +141,7 @@ impl Field for PackedChanges {
 
 /// What all results of a slice have in common, so that reports rarely need only a part of one.
 #[derive(Default, PartialEq)]
-pub(crate) struct Circumstances {
+pub struct Circumstances {
     pub group: Option<Name>,
     pub is_excluded: bool,
     pub is_down: bool,
@@ -149,7 +149,7 @@ pub(crate) struct Circumstances {
 
 /// Collects the details of a row that only the archive needs.
 #[derive(Default)]
-pub(crate) struct RowRecorder {
+pub struct RowRecorder {
     pub figures: FiguresBuilder,
     pub certificates: Vec<SeenCertificate>,
     slice: Option<Slice>,
@@ -196,7 +196,7 @@ impl RowRecorder {
 
 /// A row's timeline over the archived days that a query reads.
 #[derive(Default)]
-pub(crate) struct ArchivedTimeline {
+pub struct ArchivedTimeline {
     changes: Vec<StateChange>,
     pub scheduled: Spans,
     own_address: Spans,

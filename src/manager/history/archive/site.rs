@@ -13,7 +13,7 @@ use crate::model::stats::Spans;
 
 /// The past of a site, on one day or several.
 #[derive(Debug, Default)]
-pub(crate) struct ArchivedSite {
+pub struct ArchivedSite {
     pub timeline: SiteTimeline,
     pub faults: NetworkFaults,
     /// The periods whose records were dropped or damaged.

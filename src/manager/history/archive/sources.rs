@@ -28,7 +28,7 @@ const LARGE_CORRECTION_MS: u64 = 60_000;
 const UNMATCHED_MAX: usize = 20;
 
 /// What is known about a history now.
-pub(crate) struct HistoryEvidence<'e> {
+pub struct HistoryEvidence<'e> {
     pub inventory: Inventory,
     pub clocks: &'e Clocks,
     pub state: &'e AgentState,
@@ -36,7 +36,7 @@ pub(crate) struct HistoryEvidence<'e> {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Sources {
+pub struct Sources {
     stretches: Vec<Stretch>,
     /// How far the runs around the day had been delivered.
     runs: Vec<RunEnd>,

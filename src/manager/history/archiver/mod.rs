@@ -41,12 +41,12 @@ const CATALOGUE_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// What the archiver writes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Duties {
+pub enum Duties {
     Archive,
     ArchiveAndOlderFormats,
 }
 
-pub(crate) fn start(core: &Arc<Core>, duties: Duties) -> Result<()> {
+pub fn start(core: &Arc<Core>, duties: Duties) -> Result<()> {
     core.report_if_failed(OlderFiles::set_aside_damaged(core.data()));
     let core = Arc::clone(core);
     threads::start("archive", STACK_BYTES, move || run(&core, duties)).map(drop)
@@ -124,7 +124,7 @@ fn update(core: &Core, fleet: &Arc<Fleet>, duties: Duties) {
 }
 
 /// An archived day that can't be read.
-pub(crate) struct DamagedDay {
+pub struct DamagedDay {
     pub agent: Name,
     pub date: String,
     pub path: PathBuf,
@@ -133,10 +133,7 @@ pub(crate) struct DamagedDay {
 }
 
 /// Reads the archives of the agents that `is_selected` accepts, and returns their damaged days.
-pub(crate) fn damaged_days(
-    data: &Path,
-    is_selected: &dyn Fn(&Name) -> bool,
-) -> Result<Vec<DamagedDay>> {
+pub fn damaged_days(data: &Path, is_selected: &dyn Fn(&Name) -> bool) -> Result<Vec<DamagedDay>> {
     let catalogue = Catalogue::default();
     let mut damaged = Vec::new();
     for (agent, id) in histories(data, &catalogue)?.iter().filter(|(agent, _)| is_selected(agent)) {

@@ -28,7 +28,7 @@ pub(super) const STORED_WITHIN: Duration = Duration::from_secs(120);
 
 /// An agent that may still deliver results for the report's period.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct PendingAgent {
+pub struct PendingAgent {
     pub name: Name,
     /// The time up to which the agent has delivered its records, or `None` if none of its records
     /// were found in the files read for this report.
@@ -37,7 +37,7 @@ pub(crate) struct PendingAgent {
 
 /// One agent's failure to reach a target whose overall state was up for some of that time.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct PartialOutage {
+pub struct PartialOutage {
     pub target: Name,
     pub agent: Name,
     pub span: Span,
@@ -47,7 +47,7 @@ pub(crate) struct PartialOutage {
 
 /// One occurrence of a maintenance window.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct MaintenanceEntry {
+pub struct MaintenanceEntry {
     pub span: Span,
     pub exclude: bool,
     /// When the maintenance window was added to the fleet file, if it was added retroactively.

@@ -14,7 +14,7 @@ const AGENTS_LISTED_MAX: usize = 20;
 
 /// An edit that changed the report's period after its end.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Revision {
+pub struct Revision {
     pub at: Wall,
     kind: RevisionKind,
     /// The affected targets, as far as they are in the report.
@@ -48,13 +48,13 @@ impl PendingAgent {
 
 impl Report {
     /// Returns whether the period is over and no more results are expected for it.
-    pub(crate) fn is_final(&self) -> bool {
+    pub fn is_final(&self) -> bool {
         !self.is_pending && !self.request.is_month_open()
     }
 
     /// Returns one or two sentences that say whether the report is final or, if not, why. A report up
     /// to now never is, so that has none unless results are overdue or lost.
-    pub(crate) fn describe_finality(&self) -> Option<String> {
+    pub fn describe_finality(&self) -> Option<String> {
         let lost = if self.has_lost_results { " Some results were lost." } else { "" };
         // The latest results are always on their way, so name only the agents that are behind.
         let ends_now = self.request.is_rolling() || self.request.is_month_open();
@@ -101,7 +101,7 @@ impl Report {
     }
 
     /// Returns a dated sentence for each revision.
-    pub(crate) fn describe_revisions(&self) -> Vec<String> {
+    pub fn describe_revisions(&self) -> Vec<String> {
         let mut sentences = Vec::new();
         for revision in &self.revisions {
             let at = self.local(revision.at).date_and_minute();
@@ -111,7 +111,7 @@ impl Report {
     }
 
     /// Describes a revision without naming anything that is not in the report.
-    pub(crate) fn describe_revision(&self, revision: &Revision) -> String {
+    pub fn describe_revision(&self, revision: &Revision) -> String {
         let targets = if revision.targets.is_empty() {
             "a target that is not in this report".to_string()
         } else {

@@ -31,7 +31,7 @@ impl Verdict {
 
 /// How one target did against its goal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Assessment {
+pub struct Assessment {
     pub verdict: Verdict,
     /// The most downtime that would meet the goal.
     pub allowed_ms: u64,
@@ -50,7 +50,7 @@ impl Assessment {
 
 impl Report {
     /// Returns `None` if the row has no goal.
-    pub(crate) fn assess(&self, row: Row<'_>) -> Option<Assessment> {
+    pub fn assess(&self, row: Row<'_>) -> Option<Assessment> {
         let TargetPart { ref stats, goal, lost_ms, is_pending, .. } = *row.part;
         let goal = goal?;
         let Ratio(up_ms, counted_ms) = self.uptime_of(stats);
@@ -72,14 +72,14 @@ impl Report {
     }
 
     /// Returns whether the row's group has a goal that doesn't apply to the row.
-    pub(crate) fn is_exempt(&self, row: Row<'_>) -> bool {
+    pub fn is_exempt(&self, row: Row<'_>) -> bool {
         let group = row.part.group.as_ref();
         row.part.goal.is_none() && group.is_some_and(|group| self.group_goals.contains_key(group))
     }
 
     /// Returns a group's goal and its verdict, or `None` if it has no goal. The verdict is missing
     /// if all of the group's targets are exempt.
-    pub(crate) fn assess_group(&self, group: &Name) -> Option<(Goal, Option<Verdict>)> {
+    pub fn assess_group(&self, group: &Name) -> Option<(Goal, Option<Verdict>)> {
         let goal = *self.group_goals.get(group)?;
         let rows = self.rows().filter(|row| row.part.group.as_ref() == Some(group));
         Some((goal, Verdict::of_all(rows.filter_map(|row| Some(self.assess(row)?.verdict)))))
@@ -88,7 +88,7 @@ impl Report {
 
 /// Formats a share of time as a percentage without the sign. It is truncated, and has as many decimals as
 /// `goal` but at least two, so that it is below the goal only if the goal was missed.
-pub(crate) fn uptime_digits(Ratio(up_ms, total_ms): Ratio, goal: Option<Goal>) -> Option<String> {
+pub fn uptime_digits(Ratio(up_ms, total_ms): Ratio, goal: Option<Goal>) -> Option<String> {
     let goal = goal.map(|goal| goal.to_string()).unwrap_or_default();
     let decimals = goal.split_once('.').map_or(0, |(_, decimals)| decimals.len()).max(2);
     let scale = 10u128.pow(decimals as u32);

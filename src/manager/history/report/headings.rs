@@ -10,7 +10,7 @@ use crate::model::wording::{OTHER_TARGETS, leading_site};
 
 /// A part of the table of targets, in the order of that table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Section<'r> {
+pub enum Section<'r> {
     /// The devices without a group at the site that has this title.
     Site(&'r str),
     Group(&'r Name),
@@ -18,7 +18,7 @@ pub(crate) enum Section<'r> {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Headings {
+pub struct Headings {
     groups: HashMap<Name, String>,
     /// The title of the site of each device that has had no group.
     sites: HashMap<Name, String>,

@@ -22,7 +22,7 @@ use crate::model::wording::POWER_CUT_OR_REBOOT;
 
 /// Minimum length of a gap that text and HTML reports mention. Shorter gaps still count in the
 /// totals, and are listed in JSON.
-pub(crate) const LISTED_MIN_MS: u64 = 1_000;
+pub const LISTED_MIN_MS: u64 = 1_000;
 
 words! {
     /// The reason why a target's state is unknown.
@@ -48,7 +48,7 @@ words! {
 
 impl UnobservedCause {
     /// Describes the cause in words that a customer understands too.
-    pub(crate) fn description(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             UnobservedCause::Line => "internet or local network down",
             UnobservedCause::Host => POWER_CUT_OR_REBOOT,
@@ -73,7 +73,7 @@ pub(super) enum TimeUse {
 }
 
 /// A possible reason why a target's state was unknown, with the periods to which it applies.
-pub(crate) struct Explanation {
+pub struct Explanation {
     pub cause: UnobservedCause,
     pub periods: Spans,
     /// The state that the target must have been in for this explanation to apply. If `None`, it
@@ -83,7 +83,7 @@ pub(crate) struct Explanation {
 
 /// The total time of one or more targets, broken down by [`TimeUse`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct TimeTotals {
+pub struct TimeTotals {
     pub up_ms: u64,
     pub down_ms: u64,
     pub excluded_ms: u64,
@@ -106,7 +106,7 @@ impl TimeTotals {
 /// A target's history, divided into periods of uptime, downtime, excluded time and unobserved time.
 /// The periods are sorted and don't overlap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Ledger(Vec<(Span, TimeUse)>);
+pub struct Ledger(Vec<(Span, TimeUse)>);
 
 impl Ledger {
     /// Divides the time during which a target existed into uptime, downtime, excluded time and

@@ -11,14 +11,14 @@
 //!
 //! `build` computes one [`Report`], and every format is rendered from that value.
 
-pub(crate) mod account;
+pub mod account;
 mod comments;
 mod customer;
-pub(crate) mod finality;
-pub(crate) mod goal;
-pub(crate) mod headings;
-pub(crate) mod ledger;
-pub(crate) mod part;
+pub mod finality;
+pub mod goal;
+pub mod headings;
+pub mod ledger;
+pub mod part;
 pub(super) mod provider;
 mod request;
 mod subject;
@@ -45,9 +45,9 @@ use crate::model::stats::{Ratio, Spans};
 use crate::model::{Certificate, Goal, Name, Wall};
 
 pub use super::statistics::ProbeCounts;
-pub(crate) use provider::site_history;
-pub(crate) use request::{Format, ReportRequest, UnobservedRule};
-pub(crate) use subject::Subject;
+pub use provider::site_history;
+pub use request::{Format, ReportRequest, UnobservedRule};
+pub use subject::Subject;
 
 /// The default length of a report's window.
 pub const SINCE_DEFAULT: Duration = Duration::from_secs(24 * 3600);
@@ -59,7 +59,7 @@ type Replayed = HistoryWindow<ProbeCounts>;
 
 /// Who reads a report.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Audience {
+pub enum Audience {
     #[default]
     Operator,
     Customer,
@@ -76,11 +76,11 @@ pub struct ReportStats {
     pub scheduled_ms: u64,
     /// The total time for which the targets existed, split into up, down, excluded and unobserved
     /// time. All of these are zero in per-agent statistics.
-    pub(crate) time: TimeTotals,
+    pub time: TimeTotals,
     /// The time excluded from uptime by maintenance windows that were added retroactively.
-    pub(crate) excluded_afterwards_ms: u64,
+    pub excluded_afterwards_ms: u64,
     /// The part of `counted.probes` that only polled a heartbeat, and so means nothing to a reader.
-    pub(crate) heartbeat_polls: u64,
+    pub heartbeat_polls: u64,
     /// The most recently seen certificate. In statistics that combine several agents or targets,
     /// this is the [`worst`] one.
     pub certificate: Option<Certificate>,
@@ -88,7 +88,7 @@ pub struct ReportStats {
 
 impl ReportStats {
     /// Returns the share of the up, down and unobserved time in which the state was known.
-    pub(crate) fn observed(&self) -> Ratio {
+    pub fn observed(&self) -> Ratio {
         Ratio(self.uptime.known_ms, self.scheduled_ms)
     }
 
@@ -108,18 +108,18 @@ pub struct TargetReport {
     /// The name to display, which is unique within the report.
     pub name: Name,
     /// The name that identifies the target uniquely among all current and former targets.
-    pub(crate) label: Name,
+    pub label: Name,
     /// Whether the target has been removed from the fleet.
-    pub(crate) removed: bool,
+    pub removed: bool,
     /// Whether it was removed within [`SHORT_LIFE`] of being added. A removal after the report's
     /// period doesn't count, because it would change a final report.
-    pub(crate) is_short_lived: bool,
+    pub is_short_lived: bool,
     /// The periods within the report's window in which the target existed and belonged to the
     /// selected groups.
-    pub(crate) existed: Spans,
+    pub existed: Spans,
     /// The time in which the target existed, divided into uptime, downtime, excluded time and
     /// unobserved time.
-    pub(crate) ledger: Ledger,
+    pub ledger: Ledger,
     /// The group that the target last belonged to during the report's period.
     pub group: Option<Name>,
     pub tags: Vec<Name>,
@@ -134,57 +134,58 @@ pub struct TargetReport {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Report {
-    pub(crate) request: ReportRequest,
-    pub(crate) audience: Audience,
+    pub request: ReportRequest,
+    pub audience: Audience,
     /// The lines that introduce the sender, unless the report is for the operator.
-    pub(crate) sender: Vec<String>,
+    pub sender: Vec<String>,
     pub since: Wall,
     pub until: Wall,
     /// The targets in fleet file order, followed by the removed ones.
     pub targets: Vec<TargetReport>,
     /// The text that people read instead of a name, for the targets that have a title.
-    pub(crate) titles: HashMap<Name, String>,
-    pub(crate) headings: headings::Headings,
+    pub titles: HashMap<Name, String>,
+    pub headings: headings::Headings,
     /// Totals per group, sorted by name.
     pub groups: Vec<(Name, ReportStats)>,
     /// The goal that counts for the period, for the groups that have one and are selected whole.
-    pub(crate) group_goals: BTreeMap<Name, Goal>,
+    pub group_goals: BTreeMap<Name, Goal>,
     /// Totals per tag, sorted by name.
     pub tags: Vec<(Name, ReportStats)>,
     /// The outages, newest first.
     pub outages: Vec<Outage>,
     /// The availability and the outages of each agent's site.
-    pub(crate) sites: Vec<SiteReport>,
+    pub sites: Vec<SiteReport>,
     /// The measurements of the provider's line. Other reports have none.
-    pub(crate) samples: LineSamples,
+    pub samples: LineSamples,
     /// The agents for which some records in the report's period have been deleted. Each is paired
     /// with the time of its oldest remaining record.
     pub deleted: Vec<(Name, Wall)>,
     /// Whether any agent, even a hidden one, has neither records nor an archive for a part of the period.
-    pub(crate) has_deleted_time: bool,
+    pub has_deleted_time: bool,
     /// Whether the period is too short for the hourly figures that remain of it.
-    pub(crate) is_approximate: bool,
+    pub is_approximate: bool,
     /// The failures that only some of a target's agents saw, oldest first.
-    pub(crate) partial_outages: Vec<PartialOutage>,
+    pub partial_outages: Vec<PartialOutage>,
     /// The occurrences of maintenance windows, oldest first.
-    pub(crate) maintenance: Vec<MaintenanceEntry>,
+    pub maintenance: Vec<MaintenanceEntry>,
     /// The edits that changed the period after its end, oldest first.
-    pub(crate) revisions: Vec<Revision>,
+    pub revisions: Vec<Revision>,
     /// Whether the period ended under 0.3.0 or earlier. Its CSV then keeps the rows of that release,
     /// because spreadsheets may already have been built on them.
-    pub(crate) predates_upgrade: bool,
+    pub predates_upgrade: bool,
     /// The agents that may still deliver results, sorted by name. Agents that are hidden from the
     /// report's reader are omitted.
-    pub(crate) pending: Vec<PendingAgent>,
+    pub pending: Vec<PendingAgent>,
     /// Whether any agent, even a hidden one, may still deliver results.
     is_pending: bool,
     /// The time up to which an agent that is up to date has delivered, and whether any is behind that.
     due_until: Wall,
     is_behind: bool,
-    pub(crate) has_lost_results: bool,
+    pub has_lost_results: bool,
 }
 
 /// Builds the whole fleet's report for `since..until`, as of `until`.
+#[cfg(test)]
 pub fn run(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<Report> {
     let request = ReportRequest::new(Span { from: since, until }, until, fleet.zone_of(None));
     build(data, fleet, request, &Selection::default())
@@ -192,7 +193,7 @@ pub fn run(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<
 
 /// Builds a report on the targets, groups and agents in `selection`, from the histories in the data
 /// directory.
-pub(crate) fn build(
+pub fn build(
     data: &Path,
     fleet: &Arc<Fleet>,
     request: ReportRequest,
@@ -278,7 +279,7 @@ impl Report {
 
     /// Returns the uptime in `stats`. Unobserved time is either ignored or counted as downtime, as
     /// the request specifies.
-    pub(crate) fn uptime_of(&self, stats: &ReportStats) -> Ratio {
+    pub fn uptime_of(&self, stats: &ReportStats) -> Ratio {
         let Ratio(up_ms, observed_ms) = stats.uptime.share();
         match self.request.unobserved {
             UnobservedRule::Ignore => Ratio(up_ms, observed_ms),
@@ -290,7 +291,7 @@ impl Report {
     ///
     /// Older agents don't measure their line. For them, this is the fraction of their connections
     /// that lost a packet, across all targets in the report.
-    pub(crate) fn loss_at(&self, site: &Name) -> Ratio {
+    pub fn loss_at(&self, site: &Name) -> Ratio {
         let report = self.sites.iter().find(|report| report.name == *site);
         if let Some(quality) = report.and_then(|report| report.quality) {
             return quality.loss();

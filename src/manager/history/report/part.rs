@@ -15,7 +15,7 @@ use crate::model::{Goal, Name, TargetGoal, Wall};
 
 /// A target's figures for the time in which it belonged to one group, or to none.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct TargetPart {
+pub struct TargetPart {
     pub group: Option<Name>,
     pub tags: Vec<Name>,
     pub existed: Spans,
@@ -34,13 +34,13 @@ pub(crate) struct TargetPart {
 
 /// A part together with its target: one row of a table.
 #[derive(Clone, Copy)]
-pub(crate) struct Row<'r> {
+pub struct Row<'r> {
     pub target: &'r TargetReport,
     pub part: &'r TargetPart,
 }
 
 /// The share of an outage that falls to one group.
-pub(crate) struct OutagePart<'r> {
+pub struct OutagePart<'r> {
     pub outage: &'r Outage,
     pub row: Row<'r>,
     pub from: Wall,
@@ -113,11 +113,11 @@ pub(super) fn mark_optional(targets: &mut [TargetReport], fleet: &Fleet) {
 }
 
 /// Returns those of `rows` that count towards the total of a group, a site or a tag.
-pub(crate) fn counted_rows<'r>(rows: &[Row<'r>]) -> Vec<Row<'r>> {
+pub fn counted_rows<'r>(rows: &[Row<'r>]) -> Vec<Row<'r>> {
     rows.iter().copied().filter(|row| !row.part.is_shown_as_off).collect()
 }
 
-pub(crate) fn sum_of(rows: &[Row<'_>]) -> ReportStats {
+pub fn sum_of(rows: &[Row<'_>]) -> ReportStats {
     let mut total = ReportStats::default();
     for row in rows {
         total.merge(&row.part.stats);
@@ -126,12 +126,12 @@ pub(crate) fn sum_of(rows: &[Row<'_>]) -> ReportStats {
 }
 
 impl TargetReport {
-    pub(crate) fn rows(&self) -> impl DoubleEndedIterator<Item = Row<'_>> {
+    pub fn rows(&self) -> impl DoubleEndedIterator<Item = Row<'_>> {
         self.parts.iter().map(move |part| Row { target: self, part })
     }
 
     /// Returns whether the target changed its group during the period.
-    pub(crate) fn has_moved(&self) -> bool {
+    pub fn has_moved(&self) -> bool {
         self.parts.len() > 1
     }
 
@@ -165,25 +165,25 @@ impl Row<'_> {
 }
 
 impl Report {
-    pub(crate) fn rows(&self) -> impl Iterator<Item = Row<'_>> {
+    pub fn rows(&self) -> impl Iterator<Item = Row<'_>> {
         self.targets.iter().flat_map(TargetReport::rows)
     }
 
     /// Returns the rows of the targets that must be on, unless those are all or none.
-    pub(crate) fn required_rows(&self) -> Option<Vec<Row<'_>>> {
+    pub fn required_rows(&self) -> Option<Vec<Row<'_>>> {
         let rows = Vec::from_iter(self.rows().filter(|row| !row.part.may_be_off));
         (1..self.rows().count()).contains(&rows.len()).then_some(rows)
     }
 
     /// Lists the targets that may be off.
-    pub(crate) fn list_optional(&self) -> String {
+    pub fn list_optional(&self) -> String {
         let rows = self.rows().filter(|row| row.part.may_be_off);
         self.list_targets(rows.map(|row| row.target.name.as_str()))
     }
 
     /// Returns the parts of each outage, in the order of [`Report::outages`]. An outage has several
     /// if its target moved while it was down, and then the oldest comes first.
-    pub(crate) fn outage_parts(&self) -> Vec<Vec<OutagePart<'_>>> {
+    pub fn outage_parts(&self) -> Vec<Vec<OutagePart<'_>>> {
         let targets: HashMap<&Name, &TargetReport> =
             self.targets.iter().map(|target| (&target.name, target)).collect();
         let outages = self.outages.iter();

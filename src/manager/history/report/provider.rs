@@ -24,7 +24,7 @@ use crate::model::stats::Spans;
 const DETAILED_MAX: Duration = Duration::from_secs(7 * 86_400);
 
 /// Builds the report on the site of `agent`.
-pub(crate) fn build(
+pub fn build(
     data: &Path,
     fleet: &Arc<Fleet>,
     request: ReportRequest,
@@ -64,14 +64,14 @@ pub(crate) fn build(
 
 impl Report {
     /// Returns the uptime and the outages of `site`. For its provider, they are those of the line alone.
-    pub(crate) fn site_uptime(&self, site: &SiteReport) -> Uptime {
+    pub fn site_uptime(&self, site: &SiteReport) -> Uptime {
         if self.is_for_provider() { site.line_uptime() } else { site.uptime_counting(|_| true) }
     }
 }
 
 /// Returns the history of one agent's site in `window`, which ends now. `connections` has what the
 /// running manager has observed of each agent.
-pub(crate) fn site_history(
+pub fn site_history(
     data: &Path,
     fleet: &Arc<Fleet>,
     agent: &Name,

@@ -31,7 +31,7 @@ words! {
 
 /// The parameters of a report, apart from the targets that it covers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct ReportRequest {
+pub struct ReportRequest {
     /// The period, which ends no later than `now`.
     pub period: Span,
     /// The requested month, if any. If the month has not ended, `period` covers only the part up to
@@ -160,7 +160,7 @@ const TELLING_MIN_MS: u64 = 30_000;
 impl Report {
     /// Adds the measurements that the agents have not recorded yet to the lines of the sites that
     /// still belong to `selection`, if the report extends to the present.
-    pub(crate) fn add_unfinished_minutes(
+    pub fn add_unfinished_minutes(
         &mut self,
         minutes: &[(Name, LineQuality)],
         selection: &Selection,
@@ -183,7 +183,7 @@ impl Report {
     }
 
     /// Returns whether the report is on one site, and has no targets.
-    pub(crate) fn is_for_provider(&self) -> bool {
+    pub fn is_for_provider(&self) -> bool {
         self.audience == Audience::Provider
     }
 }

@@ -15,7 +15,7 @@ use crate::model::line::LineQuality;
 use crate::model::maintenance::{AGENT, Pattern};
 
 /// The targets or the site that a report covers.
-pub(crate) struct Subject {
+pub struct Subject {
     /// The patterns that determine the time zone and the heading. Those of a site name its group.
     pub patterns: Vec<Pattern>,
     selection: Selection,

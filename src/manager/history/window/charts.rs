@@ -83,7 +83,7 @@ impl HistoryWindow<Charts> {
     }
 
     /// Returns `count` bars of `bar_ms` each from the time `begins`, without probe counts.
-    pub(crate) fn uptime_bars(
+    pub fn uptime_bars(
         &self,
         target: &Name,
         agent: Option<&Name>,

@@ -55,7 +55,7 @@ use crate::sys::{cancellation, log};
 
 pub use charts::Bar;
 pub(super) use older_formats::OlderFiles;
-pub(crate) use reading::has_deleted_records;
+pub use reading::has_deleted_records;
 
 /// The maximum number of outages that pages and the API list. The oldest ones are dropped.
 pub const OUTAGES_MAX: usize = 1_000;
@@ -74,18 +74,18 @@ pub struct Outage {
     /// The observed downtime in milliseconds.
     pub ms: u64,
     /// How many milliseconds of the outage are no downtime, because a dependency was down too.
-    pub(crate) unreachable_ms: u64,
+    pub unreachable_ms: u64,
     /// The failure that started the outage, if known. Its text is untrusted and not escaped.
     pub cause: Option<Failure>,
     /// The agents that saw the target down, sorted by name.
     pub agents: Vec<Name>,
     /// The path that each agent traced to the target. Read it through [`Outage::trace`].
-    pub(crate) traces: Vec<(Name, Vec<Hop>)>,
+    pub traces: Vec<(Name, Vec<Hop>)>,
 }
 
 impl Outage {
     /// Returns the outage under the name `target`, without its cause and its agents.
-    pub(crate) fn anonymous(&self, target: &Name) -> Outage {
+    pub fn anonymous(&self, target: &Name) -> Outage {
         let target = target.clone();
         Outage { target, cause: None, agents: Vec::new(), traces: Vec::new(), ..*self }
     }
@@ -93,13 +93,13 @@ impl Outage {
     /// Returns the hops that replied on the way to the target, or none if it wasn't traced.
     ///
     /// A trace reveals where its agent is, so it is hidden if that agent is removed from `agents`.
-    pub(crate) fn trace(&self) -> &[Hop] {
+    pub fn trace(&self) -> &[Hop] {
         let visible = self.traces.iter().find(|(agent, _)| self.agents.contains(agent));
         visible.map_or(&[], |(_, hops)| hops)
     }
 
     /// Writes the outage's JSON fields that appear both in reports and in the HTTP API.
-    pub(crate) fn write(&self, o: &mut Object<'_>) {
+    pub fn write(&self, o: &mut Object<'_>) {
         let cause = self.cause.as_ref();
         o.field("target", &self.target)
             .field("from", &self.from)
@@ -162,7 +162,7 @@ impl<C: Statistics> HistoryWindow<C> {
     ///
     /// Every replayed record is also passed to `on_record`. Call [`HistoryWindow::update_timelines`] before
     /// querying timelines.
-    pub(crate) fn read(
+    pub fn read(
         data: &Path,
         fleet: &Arc<Fleet>,
         scope: Scope,
@@ -301,7 +301,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Applies a record that was stored after the call to [`HistoryWindow::read`]. Returns the
     /// matcher that maps this agent's records to targets.
-    pub(crate) fn apply(
+    pub fn apply(
         &mut self,
         (agent, id): (&Name, Id),
         clocks: &Clocks,
@@ -354,7 +354,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns whether `target` was in the LAN of `agent` at the end of the period, or `None` if its
     /// address isn't known.
-    pub(crate) fn is_in_lan_of(&self, target: &Name, agent: &Name) -> Option<bool> {
+    pub fn is_in_lan_of(&self, target: &Name, agent: &Name) -> Option<bool> {
         let row = self.row_no(target, agent)?;
         let known = &self.layout.targets[self.layout.target_of(row)];
         let end = self.scope.window.until;
@@ -578,7 +578,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Iterates over one agent's probe statistics for a target. There is a separate item for each
     /// machine that has run as this agent, and for each group that the target has belonged to.
     /// Groups that are not in `selection` are skipped.
-    pub(crate) fn counts<'w>(
+    pub fn counts<'w>(
         &'w self,
         target: &'w Name,
         agent: &'w Name,
@@ -592,7 +592,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns the periods in which `target` was part of `selection`. This can change over time,
     /// for example when the target moves to another group.
-    pub(crate) fn selected_spans(&self, target: &Name, selection: &Selection) -> Spans {
+    pub fn selected_spans(&self, target: &Name, selection: &Selection) -> Spans {
         self.scope.catalogue.get(target).map(|known| selection.spans_of(known)).unwrap_or_default()
     }
 
@@ -603,7 +603,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     }
 
     /// Returns the latest check-ins of a heartbeat, oldest first.
-    pub(crate) fn check_ins(&self, target: &Name, selection: &Selection) -> Vec<JobRun> {
+    pub fn check_ins(&self, target: &Name, selection: &Selection) -> Vec<JobRun> {
         let selected = self.selected_spans(target, selection);
         let rows = self.agents_of(target).flat_map(|agent| self.rows_of(target, agent));
         let mut runs: Vec<_> = rows.flat_map(|row| &row.check_ins).map(|(_, run)| *run).collect();
@@ -733,12 +733,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns the periods within the window in which `agent` (or any agent, if `None`) was
     /// scheduled to probe `target`. Periods in which the target was not part of `selection` are
     /// left out.
-    pub(crate) fn scheduled(
-        &self,
-        target: &Name,
-        agent: Option<&Name>,
-        selection: &Selection,
-    ) -> Spans {
+    pub fn scheduled(&self, target: &Name, agent: Option<&Name>, selection: &Selection) -> Spans {
         let mut scheduled = Vec::new();
         for row in self.row_nos(target, agent) {
             let spans = self.timelines.measured[row].scheduled.iter();
@@ -752,7 +747,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     ///
     /// If the target is older than the recorded history of the fleet, we don't know when it was
     /// added. It is then assumed to exist from the time its probing was first scheduled.
-    pub(crate) fn existed(&self, target: &Name, selection: &Selection) -> Spans {
+    pub fn existed(&self, target: &Name, selection: &Selection) -> Spans {
         let catalogue = &self.scope.catalogue;
         let Some(catalogue_target) = catalogue.get(target) else { return Spans::default() };
         let window = self.scope.window;
@@ -768,19 +763,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Spans::new(spans).intersection(&selection.spans_of(catalogue_target))
     }
 
-    /// Returns up to [`OUTAGES_MAX`] outages within `window`, newest first. Only targets that are
-    /// in `selection` and accepted by `is_shown` are included.
-    pub fn outages(
-        &self,
-        window: Span,
-        selection: &Selection,
-        is_shown: impl Fn(&Name) -> bool,
-    ) -> Vec<Outage> {
-        self.newest_outages(OUTAGES_MAX, window, selection, &is_shown, &|_, _| true)
-    }
-
     /// Like [`HistoryWindow::outages`], but an outage that began before `window` keeps its start and length.
-    pub(crate) fn whole_outages(
+    pub fn whole_outages(
         &self,
         window: Span,
         selection: &Selection,
@@ -798,7 +782,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     }
 
     /// Like [`HistoryWindow::outages`], but returns up to `limit` of the outages that `is_listed` accepts.
-    pub(crate) fn newest_outages(
+    pub fn newest_outages(
         &self,
         limit: usize,
         window: Span,
@@ -820,7 +804,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns the time from which the timelines of the selected targets are complete, if one of
     /// them changed its state so often that its older changes were dropped.
-    pub(crate) fn trimmed_until(&self, selection: &Selection, now: Wall) -> Option<Wall> {
+    pub fn trimmed_until(&self, selection: &Selection, now: Wall) -> Option<Wall> {
         let selected =
             self.rows.iter().filter(|row| !self.selected_spans(&row.target, selection).is_empty());
         let rows = selected.flat_map(|row| self.rows_of(&row.target, &row.agent));
@@ -923,7 +907,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Current sites come first, in the order of the fleet file, followed by former sites that were
     /// monitored during `window`. Each report covers only the time during which the site belonged
     /// to `selection`.
-    pub(crate) fn sites(&self, window: Span, selection: &Selection, now: Wall) -> Vec<SiteReport> {
+    pub fn sites(&self, window: Span, selection: &Selection, now: Wall) -> Vec<SiteReport> {
         let current = self.fleet.agents.iter().map(|agent| &agent.name);
         let current: Vec<&Name> = current.filter(|name| self.scope.has_agent(name)).collect();
         let listed: HashSet<&Name> = current.iter().copied().collect();
@@ -938,7 +922,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         sites
     }
 
-    pub(crate) fn site_report(
+    pub fn site_report(
         &self,
         agent: &Name,
         window: Span,
@@ -1002,12 +986,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns the quality of an agent's line in each bar of one of [`Scope::line_charts`], from the
     /// oldest bar to the one that contains `now`.
-    pub(crate) fn line_chart(
-        &self,
-        agent: &Name,
-        size: ChartSize,
-        now: Wall,
-    ) -> Vec<QualitySummary> {
+    pub fn line_chart(&self, agent: &Name, size: ChartSize, now: Wall) -> Vec<QualitySummary> {
         let mut bars = vec![QualitySummary::default(); size.1];
         for replay in self.replays_of(agent) {
             replay.line.merge_chart(size, now, &mut bars);
@@ -1042,7 +1021,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns when an agent's site (its host, LAN and internet connection) was up or down, as of
     /// `now`. Periods whose records have been deleted are filled in from the saved timeline.
-    pub(crate) fn site(&self, agent: &Name, now: Wall) -> SiteTimeline {
+    pub fn site(&self, agent: &Name, now: Wall) -> SiteTimeline {
         let Some(replays) = self.replays.get(agent) else { return SiteTimeline::default() };
         let histories = self.site_records(agent);
         let mut timeline = SiteTimeline::new(&histories, &self.site_context(agent, now), now);

@@ -23,7 +23,7 @@ use crate::model::{Epoch, Id, Name, Wall};
 use crate::sys::{cancellation, log};
 
 /// Lists the histories as [`replay::histories`] does, and those of which only the archive is left.
-pub(crate) fn histories(data: &Path, catalogue: &Catalogue) -> Result<Vec<(Name, Id)>> {
+pub fn histories(data: &Path, catalogue: &Catalogue) -> Result<Vec<(Name, Id)>> {
     let recorded = replay::histories(data)?;
     let mut all = Vec::new();
     for id in ArchiveDir::ids(data)? {
@@ -39,7 +39,7 @@ pub(crate) fn histories(data: &Path, catalogue: &Catalogue) -> Result<Vec<(Name,
 }
 
 /// Returns whether any agent's records from `period` were deleted to stay within the history's limit.
-pub(crate) fn has_deleted_records(data: &Path, period: Span) -> Result<bool> {
+pub fn has_deleted_records(data: &Path, period: Span) -> Result<bool> {
     for (agent, id, _) in replay::histories(data)? {
         let deleted = StoredHistory::open(data, &agent, id)?.deleted_period()?;
         if deleted.is_some_and(|deleted| deleted.overlap(period).is_some()) {
@@ -62,7 +62,7 @@ fn last_needed<C: Statistics>(past: &AgentReplay<C>, scope: &Scope) -> Wall {
 }
 
 /// All that is stored about one machine.
-pub(crate) struct StoredHistory<'d> {
+pub struct StoredHistory<'d> {
     data: &'d Path,
     pub agent: &'d Name,
     pub id: Id,

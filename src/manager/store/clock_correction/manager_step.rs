@@ -37,14 +37,6 @@ impl ClockSetting {
 }
 
 impl AgentState {
-    /// Adjusts the measured boot times and clock offsets after the manager's clock was stepped by
-    /// `by_ms`, just after the latest keepalive. Results that are older than a day keep their times.
-    pub fn move_times(&mut self, by_ms: i64) {
-        let booted_ms = self.boots.last().map_or(0, |(_, ms)| *ms);
-        let stepped_at_ms = booted_ms.saturating_add(signed(self.compared_up_ms.unwrap_or(0)));
-        self.move_offsets(by_ms, ClockAge::Recent, stepped_at_ms);
-    }
-
     /// Follows a `step` of the manager's clock, which now shows `now`. The disconnections move only if the
     /// results do, because reports show them side by side.
     pub(crate) fn follow_clock_step(&mut self, step: ClockStep, age: ClockAge, now: Wall) {

@@ -132,7 +132,7 @@ impl Clocks {
     }
 
     /// Returns whether the clock offset that corrects this record's timestamp is only an estimate.
-    pub fn is_estimate(&self, epoch: Epoch, seq: u64) -> bool {
+    pub(crate) fn is_estimate(&self, epoch: Epoch, seq: u64) -> bool {
         self.offset(epoch, seq).is_some_and(|offset| offset.is_estimate)
     }
 
@@ -153,7 +153,7 @@ fn is_near(a: i64, b: i64) -> bool {
 
 /// A cache of each agent's clock offsets ([`Clocks`]), keyed by agent ID.
 #[derive(Debug, Default)]
-pub struct ClocksCache(HashMap<Id, (Option<Stamp>, Clocks)>);
+pub(crate) struct ClocksCache(HashMap<Id, (Option<Stamp>, Clocks)>);
 
 impl ClocksCache {
     /// Returns an agent's clock offsets, reloading its state file if the file has changed.
@@ -210,7 +210,7 @@ impl AgentState {
     ///
     /// `at` is a reading of the agent's clock. It was taken at some point between the two readings
     /// of the manager's clock in `between`.
-    pub fn record_hello(&mut self, id: Id, at: Wall, between: [Wall; 2]) {
+    pub(crate) fn record_hello(&mut self, id: Id, at: Wall, between: [Wall; 2]) {
         if self.id.replace(id) != Some(id) {
             self.announced_epochs.clear();
         }
@@ -234,7 +234,7 @@ impl AgentState {
     ///
     /// The agent's clock offset is updated too. Does nothing if the uptime is neither reported nor
     /// inferable.
-    pub fn compare_clocks(
+    pub(crate) fn compare_clocks(
         &mut self,
         (at, uptime): (Wall, Option<&HostUptime>),
         now: Wall,
@@ -386,7 +386,7 @@ impl AgentState {
     /// `ClockSetting` of the last record that the fork shares with its parent epoch. The restore
     /// has also rewound the host's uptime, so the old boot time is invalid. The clock offset is
     /// therefore recomputed with the boot time from the agent's latest keepalive.
-    pub fn record_fork(&mut self, fork: &Fork) {
+    pub(crate) fn record_fork(&mut self, fork: &Fork) {
         if self.clock_sets.iter().any(|set| set.epoch == fork.epoch) {
             return;
         }
@@ -412,7 +412,7 @@ impl AgentState {
 
     /// Uses a received record to update what is known about the agent's clock. Returns `true` if it
     /// is a `clock` record, or stands in for a lost one.
-    pub fn record_clock_evidence(&mut self, epoch: Epoch, record: &Record) -> bool {
+    pub(crate) fn record_clock_evidence(&mut self, epoch: Epoch, record: &Record) -> bool {
         match &record.body {
             Body::Clock { boot, up_ms } => {
                 self.record_clock_step(epoch, record, boot_name(boot, epoch), *up_ms);

@@ -84,7 +84,9 @@ impl Play {
 
     /// The running manager's clock is set.
     fn manager_sets(&mut self, ahead: i64) {
-        self.state.move_times(ahead - self.manager_ahead);
+        let step = ClockStep { since: Wall(0), by_ms: ahead - self.manager_ahead };
+        let now = self.manager_now().offset_by(step.by_ms);
+        self.state.follow_clock_step(step, ClockAge::Recent, now);
         self.manager_ahead = ahead;
     }
 

@@ -67,12 +67,12 @@ const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠
 
 impl Report {
     /// Formats the report with one row per target and group.
-    pub(crate) fn targets_csv(&self) -> String {
+    pub fn targets_csv(&self) -> String {
         self.csv("targets", TARGET_COLUMNS)
     }
 
     /// Formats the report with one row per outage or, for a provider, per incident, newest first.
-    pub(crate) fn outages_csv(&self) -> String {
+    pub fn outages_csv(&self) -> String {
         if self.is_for_provider() {
             return self.csv("incidents", INCIDENT_COLUMNS);
         }

@@ -24,7 +24,7 @@ const RAISED_LOSS: u64 = 100;
 
 words! {
     /// The worst that happened in an hour. Its word is also its CSS class.
-    pub(crate) enum HourState {
+    pub enum HourState {
         Good = "good",
         Raised = "raised",
         Poor = "poor",
@@ -58,7 +58,7 @@ impl HourState {
     }
 }
 
-pub(crate) struct Hour {
+pub struct Hour {
     span: Span,
     pub state: HourState,
     pub quality: QualitySummary,
@@ -100,7 +100,7 @@ impl Hour {
     }
 }
 
-pub(crate) struct Day {
+pub struct Day {
     date: Date,
     /// The 24 hours on the local clock. One is `None` if it is outside the period, or was skipped.
     pub hours: Vec<Option<Hour>>,
@@ -113,7 +113,7 @@ impl Day {
 }
 
 /// Returns the days since the site was first observed, or none if the period is shorter than a week.
-pub(crate) fn grid(findings: &LineFindings<'_>) -> Vec<Day> {
+pub fn grid(findings: &LineFindings<'_>) -> Vec<Day> {
     let request = &findings.report.request;
     let zone = &request.zone;
     let period = request.period;

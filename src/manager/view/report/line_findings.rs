@@ -28,7 +28,7 @@ pub(super) const METHOD: &str = "How this was measured: a device at the site tim
     value and that value plus 100ms. Heavy use of the line can raise its latency too. Uptime is the \
     share of the measured time in which the line worked. The site's other outages don't count.";
 
-pub(crate) struct LineFindings<'r> {
+pub struct LineFindings<'r> {
     pub report: &'r Report,
     pub site: &'r SiteReport,
     /// When the line was down, and when it was poor.
@@ -43,7 +43,7 @@ pub(crate) struct LineFindings<'r> {
 }
 
 /// The quality during one kind of time, such as while the internet was poor.
-pub(crate) struct Phase {
+pub struct Phase {
     key: &'static str,
     label: &'static str,
     ms: u64,

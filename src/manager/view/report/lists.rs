@@ -14,7 +14,7 @@ use crate::model::maintenance::Span;
 use crate::model::{Failure, Name, Wall};
 
 /// Something that happened. Its texts are not escaped.
-pub(crate) struct Entry<'r> {
+pub struct Entry<'r> {
     pub from: Wall,
     /// When it ended or, if it didn't end within the period, what became of it.
     pub until: Result<Wall, &'static str>,
@@ -55,7 +55,7 @@ impl Report {
         if self.until < self.request.now { "continued into the next period" } else { "ongoing" }
     }
 
-    pub(crate) fn outage_entries(&self) -> Vec<Entry<'_>> {
+    pub fn outage_entries(&self) -> Vec<Entry<'_>> {
         let last_moment = Span { from: self.until.offset_by(-1), until: self.until };
         let power_cuts = self.sites.iter().map(|site| {
             let cuts = site.outages.iter().filter(|outage| outage.cause == SiteCause::Host);
@@ -144,7 +144,7 @@ impl Report {
     /// Returns the periods in which a target's state was unknown. Overlapping periods are merged if
     /// they have the same cause and their targets are in the same group. Pauses must be identical,
     /// because each target has its own.
-    pub(crate) fn gap_entries(&self) -> Vec<Entry<'_>> {
+    pub fn gap_entries(&self) -> Vec<Entry<'_>> {
         let mut by_group_and_cause: BTreeMap<_, Vec<(Span, Vec<&str>)>> = BTreeMap::new();
         for target in &self.targets {
             // Skip short periods before overlapping ones are merged. Otherwise, a target that was

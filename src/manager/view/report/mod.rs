@@ -1,10 +1,10 @@
 //! Renders a [`Report`] as text, JSON, CSV or HTML.
 
 mod csv;
-pub(crate) mod hours;
+pub mod hours;
 mod html;
 mod json;
-pub(crate) mod line_findings;
+pub mod line_findings;
 mod lists;
 mod text;
 mod wording;
@@ -12,14 +12,14 @@ mod wording;
 use crate::base::html::Html;
 use crate::manager::history::report::{Format, Report};
 
-pub(crate) use html::STYLE;
+pub use html::STYLE;
 
 impl Report {
     /// Formats the report in the given `format`. The CSV format has one row per target, or per
     /// incident of the provider's site.
-    pub(crate) fn render(&self, format: Format) -> String {
+    pub fn render(&self, format: Format) -> String {
         match format {
-            Format::Text => self.text(),
+            Format::Text => self.text(usize::MAX),
             Format::Json => self.json(),
             Format::Csv if self.is_for_provider() => self.outages_csv(),
             Format::Csv => self.targets_csv(),

@@ -29,13 +29,8 @@ const LOSS_LISTED_MIN: u64 = 100;
 const EXPIRY_LISTED_MS: u64 = 30 * 86_400_000;
 
 impl Report {
-    /// Formats the report as a series of tables. Empty tables are omitted.
-    pub fn text(&self) -> String {
-        self.text_within(usize::MAX)
-    }
-
-    /// Like [`Report::text`], for a terminal that is `width` columns wide.
-    pub(crate) fn text_within(&self, width: usize) -> String {
+    /// Formats the report as a series of tables that fit `width` columns. Empty tables are omitted.
+    pub fn text(&self, width: usize) -> String {
         wrap_sentences(&self.sections(width), width)
     }
 

@@ -52,7 +52,7 @@ fn describe_average_quality(site: &SiteReport) -> Option<String> {
 }
 
 impl Report {
-    pub(crate) fn local(&self, at: Wall) -> LocalTime<'_> {
+    pub fn local(&self, at: Wall) -> LocalTime<'_> {
         self.request.zone.local(at)
     }
 
@@ -201,7 +201,7 @@ impl Report {
     }
 
     /// Returns the caveats that apply to the report's statistics, as unescaped sentences.
-    pub(crate) fn caveats(&self) -> Vec<String> {
+    pub fn caveats(&self) -> Vec<String> {
         let mut caveats = self.describe_revisions();
         if self.request.unobserved == UnobservedRule::Down && !self.is_for_provider() {
             caveats
@@ -286,7 +286,7 @@ impl Report {
 
     /// Formats `names` as a list. A long list that covers the whole report or a whole group is
     /// replaced by a phrase such as `all 12 targets of shop`.
-    pub(crate) fn list_targets<'n>(&self, names: impl IntoIterator<Item = &'n str>) -> String {
+    pub fn list_targets<'n>(&self, names: impl IntoIterator<Item = &'n str>) -> String {
         self.list_among(&self.groups_by_members(), &Vec::from_iter(names))
     }
 
@@ -318,7 +318,7 @@ impl Report {
 
 impl ReportStats {
     /// Returns the unobserved time, or zero if it is too short to mention.
-    pub(crate) fn listed_unobserved_ms(&self) -> u64 {
+    pub fn listed_unobserved_ms(&self) -> u64 {
         if self.time.unobserved_ms < LISTED_MIN_MS { 0 } else { self.time.unobserved_ms }
     }
 }
@@ -337,7 +337,7 @@ impl TargetReport {
     }
 
     #[cfg(test)]
-    pub(crate) fn unobserved_by_cause(&self) -> BTreeMap<UnobservedCause, u64> {
+    pub fn unobserved_by_cause(&self) -> BTreeMap<UnobservedCause, u64> {
         self.unobserved_within(&self.existed)
     }
 }

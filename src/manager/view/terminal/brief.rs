@@ -22,7 +22,7 @@ const LIST_LINES_MIN: usize = 3;
 const FOOTER: &str = "To see everything, add --all. For a part, add a site's name or group:NAME.\n";
 
 /// The input of both forms. The snapshot must contain the per-agent status of every target.
-pub(crate) struct BriefStatus<'a> {
+pub struct BriefStatus<'a> {
     pub snapshot: &'a Snapshot,
     pub fleet: &'a Fleet,
     pub devices: &'a Devices,

@@ -23,8 +23,8 @@ use crate::model::alert::{Change, Condition, EventKind, Subject};
 use crate::model::wording::Status;
 use crate::sys::terminal::Size;
 
-pub(crate) use brief::BriefStatus;
-pub(crate) use plain::single_agent_tables;
+pub use brief::BriefStatus;
+pub use plain::single_agent_tables;
 pub use plain::{tables, targets_table};
 
 /// Number of lines taken by the header, column titles, footer and blank separators.
@@ -165,7 +165,7 @@ fn draw_line(line: &StyledLine, columns: usize, colour: Colour, out: &mut String
 }
 
 /// Counts all targets by their state, as in `6 targets: 1 down, 5 up`.
-pub(crate) fn count_targets(snapshot: &Snapshot) -> String {
+pub fn count_targets(snapshot: &Snapshot) -> String {
     let total = pluralize(snapshot.total, "target");
     if snapshot.total == 0 {
         return total;

@@ -53,7 +53,7 @@ pub(super) fn is_off(target: &TargetStatus<'_>) -> bool {
 }
 
 /// Formats what a pipe gets in place of the live view, if there is one agent and no group.
-pub(crate) fn single_agent_tables(
+pub fn single_agent_tables(
     snapshot: &Snapshot,
     receivers: &[Receiver],
     exports: &[ExportRow],

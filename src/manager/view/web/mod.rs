@@ -13,7 +13,7 @@ mod components;
 mod events;
 mod latency_chart;
 mod metrics;
-pub(crate) mod open_problems;
+pub mod open_problems;
 mod outages;
 mod own_sites;
 mod page;
@@ -124,7 +124,7 @@ const ROUTES: &[(&str, Handler)] = &[
 type Result<T = Reply, E = Reply> = std::result::Result<T, E>;
 
 /// Starts the HTTP server, and returns the bound address.
-pub(crate) fn start(core: &Arc<Core>, access: Arc<Access>) -> error::Result<SocketAddr> {
+pub fn start(core: &Arc<Core>, access: Arc<Access>) -> error::Result<SocketAddr> {
     let trends = Trends::start(core)?;
     let served = Arc::clone(core);
     let server = Box::new(move |access| serve(&served, Arc::clone(&trends), access));

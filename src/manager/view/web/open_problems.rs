@@ -19,7 +19,7 @@ use crate::model::wording::Problem;
 
 words! {
     /// The values of the label `problem`, from which `alerts.yml` derives the names of its alerts.
-    pub(crate) enum Kind {
+    pub enum Kind {
         TargetDown = "TargetDown",
         TargetUnsteady = "TargetUnsteady",
         TargetSlow = "TargetSlow",
@@ -41,7 +41,7 @@ words! {
 
 /// One series of the metric.
 #[derive(Debug)]
-pub(crate) struct OpenProblem {
+pub struct OpenProblem {
     pub kind: Kind,
     pub target: Option<Name>,
     pub agent: Option<Name>,
@@ -50,7 +50,7 @@ pub(crate) struct OpenProblem {
 }
 
 /// Returns the problems of the targets and sites in `fleet`, as a receiver of everything would know them.
-pub(crate) fn find(view: &BoardView<'_>, fleet: &Fleet) -> Vec<OpenProblem> {
+pub fn find(view: &BoardView<'_>, fleet: &Fleet) -> Vec<OpenProblem> {
     let is_starting = view.board.is_loading_history || view.board.has_just_started(view.now);
     let mut problems = vec![OpenProblem {
         kind: Kind::ManagerStarting,

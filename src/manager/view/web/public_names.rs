@@ -321,7 +321,7 @@ mod tests {
         ] {
             let change = Change::outage("cam".parse().unwrap(), Wall(from), Wall(until));
             let event =
-                Event { no: 1, at: Wall(until + 500), text: String::new(), change: Some(change) };
+                Event { seq: 1, at: Wall(until + 500), text: String::new(), change: Some(change) };
             let shown = names.public_change(&event, |_, _| 0);
             assert_eq!(
                 shown.map(|change| change.counted().as_millis()),

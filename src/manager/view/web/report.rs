@@ -37,7 +37,7 @@ pub fn page(view: &View, request: &Request) -> Result {
 
     Ok(match format {
         Format::Html => html_reply(report.html(navigation(&report, request))),
-        Format::Text => Reply::new(TEXT, report.text()),
+        Format::Text => Reply::new(TEXT, report.text(usize::MAX)),
         Format::Json => Reply::new(JSON, report.json()),
         Format::Csv if lists_outages => download(&report, "outages", report.outages_csv()),
         Format::Csv => download(&report, "report", report.render(format)),

@@ -1,6 +1,6 @@
 //! Tests the TLS client against the RFC 8448 trace, the test server and corrupted input.
 
-pub(crate) mod server;
+pub mod server;
 
 use std::io::{self, Cursor, Read, Write};
 use std::net::{TcpListener, TcpStream};

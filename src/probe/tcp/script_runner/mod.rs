@@ -3,7 +3,7 @@
 //! This module does no I/O. The caller performs the action that [`ScriptRunner::next`] returns, and
 //! reports the outcome back to the runner.
 
-pub(crate) mod http_framing;
+pub mod http_framing;
 
 use std::fmt::Display;
 
@@ -233,7 +233,7 @@ impl<'s> ScriptRunner<'s> {
 
 /// Prefixes a failure's text with the server's address, as in `photos:443 returned 502 Bad Gateway`
 /// or `mail:25: expected "220 ", got nothing within 9s`.
-pub(crate) fn with_address(address: &dyn Display, failure: Failure) -> Failure {
+pub fn with_address(address: &dyn Display, failure: Failure) -> Failure {
     let separator = if failure.text.starts_with(RETURNED) { " " } else { ": " };
     Failure { why: failure.why, text: format!("{address}{separator}{}", failure.text) }
 }
@@ -341,4 +341,4 @@ fn find_rejected(
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+pub mod tests;

@@ -7,17 +7,17 @@ fn at(ms: u64) -> Mono {
     Mono(ms * 1000)
 }
 
-pub(crate) fn expect(patterns: &[&str]) -> Expect {
+pub fn expect(patterns: &[&str]) -> Expect {
     let anywhere = patterns.iter().map(|text| text.as_bytes().to_vec()).collect();
     Expect { anywhere, ..Expect::default() }
 }
 
 /// An answer that has to begin with one of these.
-pub(crate) fn start(patterns: &[&str]) -> Step {
+pub fn start(patterns: &[&str]) -> Step {
     Step::Expect(Expect { start: expect(patterns).anywhere, ..Expect::default() })
 }
 
-pub(crate) fn send(text: &str) -> Step {
+pub fn send(text: &str) -> Step {
     Step::Send(text.as_bytes().to_vec())
 }
 
@@ -57,7 +57,7 @@ fn play(steps: Vec<Step>, arrives: &[(&str, u64)], deadline_ms: u64) -> (String,
     }
 }
 
-pub(crate) fn verdict(steps: Vec<Step>, arrives: &[(&str, u64)]) -> String {
+pub fn verdict(steps: Vec<Step>, arrives: &[(&str, u64)]) -> String {
     play(steps, arrives, 1000).1
 }
 

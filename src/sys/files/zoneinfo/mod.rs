@@ -25,7 +25,7 @@ const EXAMPLE_RULE: &str = "\"CET-1CEST,M3.5.0,M10.5.0/3\"";
 
 /// Loads zones by name, and reads each zone file only once.
 #[derive(Default)]
-pub(crate) struct ZoneLoader {
+pub struct ZoneLoader {
     loaded: HashMap<String, Zone>,
 }
 
@@ -81,7 +81,7 @@ fn built_in_zone(name: &str) -> Option<Zone> {
 
 /// Returns this machine's zone, under a name that [`ZoneLoader::load`] accepts, or `None` if the
 /// zone can't be determined. The `TZ` variable takes precedence over the system's setting.
-pub(crate) fn machine_zone() -> Option<Zone> {
+pub fn machine_zone() -> Option<Zone> {
     std::env::var("TZ").map_or_else(|_| system_zone(), |setting| zone_from_setting(&setting))
 }
 

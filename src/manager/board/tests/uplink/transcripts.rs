@@ -508,7 +508,7 @@ impl Estate {
                 format!(" [{}, {}]", second_of(change.was.since), second_of(change.is.since))
             });
             self.write(second, "log", &format!("{}{times}", event.text));
-            self.last_event = event.no;
+            self.last_event = event.seq;
         }
     }
 

@@ -7,6 +7,7 @@ use super::*;
 use crate::link::protocol::{Cursor, EPOCHS_MAX, EpochRange, Fork, Hello, Role};
 use crate::manager::collect::link::store::resume::UNLISTED_MAX;
 use crate::manager::command::audit::{self, AgentAudit};
+use crate::manager::evaluate::clock_step::{ClockAge, ClockStep};
 use crate::manager::simulated::{SimLink, SimManager};
 use crate::manager::store::history::History;
 use crate::manager::store::replay;
@@ -97,7 +98,7 @@ fn a_clock_step_stays_due_until_it_is_saved() {
     let manager = manager(1 << 30);
     let session = begin(&manager, "greedy", 1);
     let link = &session.link;
-    link.move_times(-86_400_000);
+    link.follow_clock_step(ClockStep { since: Wall(0), by_ms: -86_400_000 }, ClockAge::Unset);
     assert!(link.update_absences());
     disk::with(|disk| disk.fail(Path::new(DATA), Some((0, disk::Failing::Full))));
     assert!(link.save_if_changed().is_err());

@@ -75,7 +75,7 @@ impl Desk {
         // The tests themselves may run on a terminal.
         console.echoes = true;
         console.directory = self.dir.path().to_path_buf();
-        menu.run(&mut console).unwrap();
+        menu.run(None, &mut console).unwrap();
         String::from_utf8(out).unwrap().replace(&dir, "DIR")
     }
 

@@ -74,7 +74,7 @@ fn run_menu(
         confirms: true,
         zone,
     }
-    .run(console)
+    .run(None, console)
 }
 
 /// Stops this thread's clock on a day in 2026. The manager then starts no threads, so nothing is probed.
@@ -407,7 +407,7 @@ fn set_by_menu(path: &Path, entry: &str, settings: &[Setting]) {
         zone: None,
     };
     let mut out = Vec::new();
-    menu.run(&mut Console::new(&input, &mut out)).unwrap();
+    menu.run(None, &mut Console::new(&input, &mut out)).unwrap();
     let out = String::from_utf8(out).unwrap();
     assert!(out.contains("Saved "), "{out}");
     for screen in out.split("Settings of ").skip(1) {
@@ -482,7 +482,7 @@ fn run_logging_requests(core: &Arc<Core>, answers: &str) -> String {
     };
     let input = lines(io::Cursor::new(answers.to_string())).unwrap();
     let mut out = Vec::new();
-    menu.run(&mut Console::new(&input, &mut out)).unwrap();
+    menu.run(None, &mut Console::new(&input, &mut out)).unwrap();
     String::from_utf8(out).unwrap()
 }
 

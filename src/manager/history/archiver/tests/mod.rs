@@ -342,7 +342,10 @@ fn pages_have_the_same_bars_and_outages_from_the_archive() {
         let past = &trends.lock_data().past;
         let bars = [Series::Hours, Series::Days].map(|by| past.bars(&web, None, by, END, &all));
         let lines = Series::CHARTS.map(|range| past.line_chart(&name("cellar"), range.size(), END));
-        format!("{bars:?} {lines:?} {:?}", past.outages(hours(0, 100), &all, |_| true))
+        format!(
+            "{bars:?} {lines:?} {:?}",
+            past.newest_outages(usize::MAX, hours(0, 100), &all, &|_| true, &|_, _| true)
+        )
     };
     let expected = shown();
     data.archive();
@@ -572,8 +575,9 @@ fn outages_from_before_the_archive_outlast_a_clock_that_is_years_ahead_but_not_t
 fn only_a_short_period_whose_results_are_gone_has_estimated_figures() {
     let data = Data::new(&World::calm(), None);
     let minutes = Span { from: Wall(START + HOUR / 3), ..hours(0, 1) };
-    let is_estimated =
-        |period| data.report(period, &Selection::default()).text().contains("hourly figures");
+    let is_estimated = |period| {
+        data.report(period, &Selection::default()).text(usize::MAX).contains("hourly figures")
+    };
     data.archive();
     assert!(!is_estimated(minutes));
     data.summarise();

@@ -221,7 +221,13 @@ fn an_abandoned_request_stops_at_once_and_leaves_the_year_usable() {
     let core = data.manager(1 << 30);
     let ask = |cache: &YearCache| {
         cache.of_target(&core, &name("web"), |year| {
-            year.outages(hours(0, 102), &Selection::default(), |_| true)
+            year.newest_outages(
+                usize::MAX,
+                hours(0, 102),
+                &Selection::default(),
+                &|_| true,
+                &|_, _| true,
+            )
         })
     };
     let (expected, reads) = counting_reads(|| ask(&YearCache::default()).unwrap());

@@ -3,8 +3,7 @@
 use super::*;
 use crate::base::json;
 use crate::base::time_zone::Zone;
-use crate::base::units::format_length;
-use crate::base::units::parse_utc;
+use crate::base::units::{format_length, parse_utc};
 use crate::manager::history::report::ledger::TimeTotals;
 use crate::manager::history::site_totals;
 use crate::manager::store::agent_state::history_dir;
@@ -161,7 +160,11 @@ fn deleted_records_are_history_that_is_no_longer_kept() {
     let causes: Vec<_> =
         nas.unobserved_by_cause().into_keys().map(|cause| cause.as_str()).collect();
     assert_eq!(causes, ["history"]);
-    assert!(report.text().contains("\n\nRecords of attic from before "), "{}", report.text());
+    assert!(
+        report.text(usize::MAX).contains("\n\nRecords of attic from before "),
+        "{}",
+        report.text(usize::MAX)
+    );
 }
 
 #[test]
@@ -278,7 +281,10 @@ fn a_rolling_period_is_not_called_not_final() {
     let mut report = report_on_script("uuuuuuuuuuuuuuu", 0);
     assert!(report.describe_finality().unwrap().starts_with("Not final: "));
     report.request.now = report.until;
-    assert!(!report.text().contains("deliver") && !report.render(Format::Html).contains("deliver"));
+    assert!(
+        !report.text(usize::MAX).contains("deliver")
+            && !report.render(Format::Html).contains("deliver")
+    );
     assert!(report.json().contains(r#""final":false"#));
     let mut customers = report.for_customer(&site_fleet(&["attic"], ""), &Selection::default());
     assert_eq!(customers.describe_finality(), None);
@@ -472,7 +478,7 @@ fn an_eventful_period_matches_the_golden_files_in_every_format() {
             let text = text.split_once("<body>").map_or(&*text, |(_, body)| body);
             made::golden(&format!("eventful-{audience}.{extension}"), text);
         }
-        let narrow = report.text_within(80);
+        let narrow = report.text(80);
         assert!(narrow.lines().all(|line| line.chars().count() <= 80), "{narrow}");
         made::golden(&format!("eventful-{audience}-80.txt"), &narrow);
     }

@@ -80,7 +80,7 @@ pub(super) fn words(report: &Report) -> String {
     // The headings of columns keep their words.
     let prose = texts.clone().filter(|text| !["Degraded", "Unobserved"].contains(text));
     assert_plain(&Vec::from_iter(prose).join(" | "));
-    assert_plain(&report.text().replace("UNOBSERVED", ""));
+    assert_plain(&report.text(usize::MAX).replace("UNOBSERVED", ""));
     texts.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ")
 }
 
@@ -162,7 +162,10 @@ fn a_moved_target_has_a_row_for_each_group() {
     assert_eq!(web.get("parts").unwrap().array().unwrap().len(), 3);
     assert_eq!(document.get("outages").unwrap().array().unwrap().len(), 2);
 
-    assert_has(&report.text(), &["\nweb (in acme) ", "\nweb (in bolt) ", "\nweb (in no group) "]);
+    assert_has(
+        &report.text(usize::MAX),
+        &["\nweb (in acme) ", "\nweb (in bolt) ", "\nweb (in no group) "],
+    );
     assert_has(
         &words(&report),
         &[
@@ -224,7 +227,7 @@ backup           -  not counted   50.00 %  6m40s        -  100.00 %
 oven          99 %  met          100.00 %      -       8s  100.00 %
 Till          99 %  missed        98.75 %    10s       8s  100.00 %
 ";
-    assert_has(&report.text(), &[table, "\nacme      240  82.91 %  100.00 %        2 "]);
+    assert_has(&report.text(usize::MAX), &[table, "\nacme      240  82.91 %  100.00 %        2 "]);
     assert_has(
         &words(&customers(data.path(), &fleet, "group:acme")),
         &[
@@ -328,7 +331,7 @@ fn a_heartbeat_has_no_probe_count_and_its_own_causes() {
     let data = probed(&[("job", |left| left == 500), ("web", |_| false)]);
     let selection = Selection::of_group(&made::name("acme"));
     let mut report = operators(data.path(), &fleet, PERIOD, &selection);
-    assert_has(&report.text(), &["\njob          -  ", "\nacme       80  "]);
+    assert_has(&report.text(usize::MAX), &["\njob          -  ", "\nacme       80  "]);
 
     report.outages[0].cause.as_mut().unwrap().why = FailureKind::Timeout;
     assert_has(&words(&report.for_customer(&fleet, &selection)), &["did not run"]);
@@ -347,7 +350,7 @@ fn a_gap_of_less_than_a_second_is_not_mentioned() {
     let report = operators(data.path(), &fleet, period, &Selection::default());
     assert_eq!(report.targets[0].all.time.unobserved_ms, 300);
     assert_eq!(report.caveats(), [""; 0]);
-    assert!(!report.text().contains("300ms"), "{}", report.text());
+    assert!(!report.text(usize::MAX).contains("300ms"), "{}", report.text(usize::MAX));
     assert_has(&words(&report), &["Observed 99.97% of the time", "web 100% 99.97% Outages"]);
 }
 
@@ -365,7 +368,7 @@ fn a_short_lived_target_is_folded_unless_it_outlived_the_period_and_keeps_its_ve
         let fleet = fleet_after(&[(5_000, keys("")), (added, typo.clone()), (removed, keys(""))]);
         let report = operators(data.path(), &fleet, PERIOD, &Selection::default());
         assert_has(&report.json(), &[r#""goal_met":false}],"tags""#]);
-        let text = report.text();
+        let text = report.text(usize::MAX);
         assert_eq!(text.contains("\nwbe (removed) "), !is_folded, "{text}");
         assert!(!text.contains("No outage"), "{text}");
         let headline = "Missed by 1 of 2 targets";
@@ -382,7 +385,7 @@ fn only_html_has_a_footnote_mark() {
         fleet_after(&[(2_000, web.into()), (500, format!(r#"{web},"maintenance":[{window}]"#))]);
     let data = probed(&[("web", |left| left == 850)]);
     let report = operators(data.path(), &fleet, PERIOD, &Selection::default());
-    assert_has(&report.text(), &["entered afterwards, on"]);
+    assert_has(&report.text(usize::MAX), &["entered afterwards, on"]);
     assert_has(&words(&report), &["100% †", "Figures marked †", "entered afterwards, on"]);
 }
 
@@ -425,7 +428,7 @@ fn the_uptime_of_the_targets_that_must_be_on_comes_first() {
         &["Uptime 100% of 1 target that must be on", "(printer): uptime 75.00%"],
     );
     assert_has(
-        &mixed.text(),
+        &mixed.text(usize::MAX),
         &["Uptime 100.00 % for the targets that must be on", "(printer): 75.00 %"],
     );
     for alike in [report(true, true), report(false, false)] {
@@ -452,7 +455,7 @@ fn a_sleeping_device_is_in_no_list_or_total_unless_it_has_a_goal_or_its_own_repo
         &[no_outage, "acme 100%", "printer (may be off) 50.00% 1", "1 target that may be off"],
     );
     assert_has(&asleep.render(Format::Html), &["with time off"]);
-    let text = asleep.text();
+    let text = asleep.text(usize::MAX);
     assert_has(&text, &[no_outage, "printer (may be off)"]);
     for total in ["acme (must be on)", "shop (must be on)"] {
         let line = text.lines().find(|line| line.starts_with(total)).expect(&text);

@@ -132,18 +132,18 @@ fn an_outage_is_ongoing_only_in_a_period_that_ends_now() {
     let fleet = fleet_after(&[(2_000, r#""targets":["web w:80"]"#.into())]);
     let data = probed(&[("web", |left| left <= 300)]);
     let mut report = whole(data.path(), &fleet);
-    for text in [report.text(), words(&report)] {
+    for text in [report.text(usize::MAX), words(&report)] {
         assert!(text.contains("continued into the next period") && !text.contains("ongoing"));
     }
     report.request.now = report.until;
-    for text in [report.text(), words(&report)] {
+    for text in [report.text(usize::MAX), words(&report)] {
         assert!(text.contains("ongoing") && !text.contains("next period"), "{text}");
     }
 
     // Nobody knows whether an outage continued if the results stop in the middle of it.
     let data = tempfile::tempdir().unwrap();
     probe(&mut history(data.path(), 7, "attic"), 1_200, 500, false);
-    assert_has(&whole(data.path(), &fleet).text(), &["end not measured"]);
+    assert_has(&whole(data.path(), &fleet).text(usize::MAX), &["end not measured"]);
 }
 
 #[test]
@@ -161,7 +161,7 @@ fn the_operators_text_starts_with_the_outages_and_folds_short_lived_targets() {
     ]);
     let data = probed(&[("web", |left| left == 500)]);
     let report = whole(data.path(), &fleet);
-    let text = report.text();
+    let text = report.text(usize::MAX);
     let titles: Vec<_> =
         text.split("\n\n").filter_map(|part| part.split_whitespace().next()).collect();
     assert_eq!(titles[..6], ["Report:", "OUTAGE", "TARGET", "GROUP", "TIME", "SITE"], "{text}");
@@ -170,7 +170,13 @@ fn the_operators_text_starts_with_the_outages_and_folds_short_lived_targets() {
 
     assert_has(&report.render(Format::Csv), &["\"wbe\""]);
     assert_has(&words(&report), &["wbe (removed)"]);
-    assert_has(&customers(data.path(), &fleet, "group:acme").text(), &["\nwbe (removed) "]);
+    assert_has(
+        &customers(data.path(), &fleet, "group:acme").text(usize::MAX),
+        &["\nwbe (removed) "],
+    );
     let alone = fleet.select(&["wbe".parse().unwrap()]);
-    assert_has(&operators(data.path(), &fleet, PERIOD, &alone).text(), &["\nwbe (removed) "]);
+    assert_has(
+        &operators(data.path(), &fleet, PERIOD, &alone).text(usize::MAX),
+        &["\nwbe (removed) "],
+    );
 }

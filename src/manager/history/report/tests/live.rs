@@ -145,7 +145,7 @@ fn play(phase: impl Fn(&str, &str) -> u64, faults: &[Fault]) -> (Board, Report, 
         }
         board.settle(at, &Muted::never());
         for event in board.events_after(no) {
-            no = event.no;
+            no = event.seq;
             let down = event.change.iter().filter(|change| change.is.condition == Condition::Down);
             announced.extend(down.map(|change| change.subject.name().clone()));
         }

@@ -234,7 +234,7 @@ fn a_report_says_since_when_there_are_records() {
     called(data.path(), Id(7), "attic");
     let mut h = epoch(data.path(), Id(7), 1, E, 4_096);
     probe(&mut h, 900, 0, true);
-    let text = || run(data.path(), &fleet(), SINCE, NOW).unwrap().text();
+    let text = || run(data.path(), &fleet(), SINCE, NOW).unwrap().text(usize::MAX);
     assert!(!text().contains("deleted"));
     let mut history = History::open(data.path(), Id(7), &"attic".parse().unwrap()).unwrap();
     let deleted = history.delete_oldest().unwrap();
@@ -282,7 +282,7 @@ fn a_report_lists_what_only_one_place_saw() {
     for (id, agent) in [(7, "attic"), (8, "cellar")] {
         probe(&mut history(data.path(), id, agent), 1_000, 0, true);
     }
-    let all = |report: Report| report.text();
+    let all = |report: Report| report.text(usize::MAX);
     let report = || run(data.path(), &fleet(), SINCE, NOW).unwrap();
     assert!(!all(report()).contains("PARTIAL OUTAGE"));
     let mut far = history(data.path(), 9, "far");
@@ -300,7 +300,7 @@ web             2026-11-24 19:46:02 UTC  19:57:42 UTC  11m40s  from far: connect
     assert!(text.contains(expected), "{text}");
     assert!(text.contains("No target was down overall"), "{text}");
 
-    let during = run(data.path(), &fleet, SINCE, NOW.offset_by(-300_000)).unwrap().text();
+    let during = run(data.path(), &fleet, SINCE, NOW.offset_by(-300_000)).unwrap().text(usize::MAX);
     assert!(during.contains("19:46:02 UTC  ongoing"), "{during}");
 }
 
@@ -333,10 +333,10 @@ fn two_agent_report(data: &Path) -> Report {
 fn reports_match_the_golden_files() {
     let data = tempfile::tempdir().unwrap();
     let report = two_agent_report(data.path());
-    made::golden("report.txt", &report.text());
+    made::golden("report.txt", &report.text(usize::MAX));
     made::golden("report.json", &report.json());
     let empty = run(data.path(), &Fleet::default(), SINCE, NOW).unwrap();
-    made::golden("report-empty.txt", &empty.text());
+    made::golden("report-empty.txt", &empty.text(usize::MAX));
 }
 
 /// Outages: how many, seconds of the longest, how many ended, and the seconds of those.
@@ -387,9 +387,9 @@ fn reports_show_the_days_that_a_certificate_has_left() {
     }
     let report = run(dir.path(), &fleet(), SINCE, NOW).unwrap();
     assert!(
-        report.text().ends_with("\n\nCERTIFICATE  LEFT\nweb           13d\n"),
+        report.text(usize::MAX).ends_with("\n\nCERTIFICATE  LEFT\nweb           13d\n"),
         "{}",
-        report.text()
+        report.text(usize::MAX)
     );
     let until = format!("\"cert_until\":{}", NOW.0 + 13 * 86_400 * S);
     assert!(report.json().contains(&until));

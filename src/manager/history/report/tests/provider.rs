@@ -116,7 +116,7 @@ fn time_in_which_the_line_could_not_be_tested_is_not_uptime() {
     let never = report(1, "UTC", &|_| None);
     assert_has(&never, &[Format::Json], &[r#""line_uptime":null"#, r#""uptime":1,"#]);
     assert_has(&never, &[Format::Text, Format::Html], &["not measured", "add a public target"]);
-    assert!(!never.text().contains("100.00") && !never.text().contains("none"));
+    assert!(!never.text(usize::MAX).contains("100.00") && !never.text(usize::MAX).contains("none"));
 
     let later = report(1, "UTC", &|at| {
         ((at.0 - 1) % DAY >= 6 * HOUR).then(|| evenings(at, LossPlace::Line))
@@ -216,7 +216,7 @@ fn lookups_that_fail_only_on_a_poor_line_are_not_set_apart_from_it() {
         let mut report = report(1, "UTC", &|at| Some(congested(at)));
         let [from, until] = [18, until_hour].map(|hour| Wall(report.since.0 + hour * HOUR));
         report.sites[0].unresolved.push(Span { from, until });
-        let text = report.text();
+        let text = report.text(usize::MAX);
         assert!(text.contains("no name server responded"), "{text}");
         assert_eq!(text.contains("not counted against the line"), is_set_apart, "{text}");
     }
@@ -307,7 +307,7 @@ fn time_without_any_response_is_unmeasured_unless_it_is_an_outage() {
         &[Format::Text, Format::Html],
         &["may have been down. That began on", "because no public host answered"],
     );
-    assert!(!unknown.text().contains("add a public target"));
+    assert!(!unknown.text(usize::MAX).contains("add a public target"));
     let down = report_with_faults(1, "UTC", &quality, &|at| is_silent(at).then(|| cut(at)));
     assert_has(&down, &[Format::Json], &[r#""unmeasured_ms":0,"outages":1"#]);
 }
@@ -353,7 +353,7 @@ fn the_highest_latency_is_left_out_if_the_document_names_a_higher_one() {
         let found = [
             html.contains("at worst"),
             html.contains("Highest latency"),
-            report.text().contains("Highest latency"),
+            report.text(usize::MAX).contains("Highest latency"),
         ];
         assert_eq!(found, [is_shown; 3], "{what}");
     }
@@ -365,7 +365,7 @@ fn a_router_that_was_slow_itself_does_not_clear_the_lan() {
         let gateway = evenings(at, LossPlace::Lan).gateway;
         Some(LineQuality { gateway, ..evenings(at, LossPlace::Line) })
     };
-    let text = report(1, "UTC", &quality).text();
+    let text = report(1, "UTC", &quality).text(usize::MAX);
     assert!(text.contains("across the LAN in 781ms") && !text.contains("arose beyond"), "{text}");
 }
 
@@ -393,7 +393,7 @@ fn the_average_names_the_trouble_that_was_not_the_lines() {
             let place = places[(at.0 / DAY % 2) as usize];
             Some(LineQuality { gateway: None, ..evenings(at, place) })
         };
-        let text = report(2, "UTC", &quality).text();
+        let text = report(2, "UTC", &quality).text(usize::MAX);
         let caveat = text.lines().find_map(|it| it.split_once("includes trouble that arose "));
         assert_eq!(caveat.map(|(_, places)| places), expected, "{text}");
     }

@@ -69,7 +69,11 @@ fn every_agent_is_a_site_with_its_outages_and_availability() {
         r#""sites":[{{"name":"attic","uptime":0.75,"outages":[{{"from":{line_from},"until":{line_until},"cause":"line"}},{{"from":{host_from},"until":{host_until},"cause":"host"}}],"degraded":[],"backup":[],"loss":0}},{{"name":"cellar","uptime":null,"outages":[],"degraded":[],"backup":[],"loss":null}}]"#
     );
     assert!(report.json().contains(&expected), "{}", report.json());
-    assert!(report.text().contains("power cut or reboot once (2m30s)"), "{}", report.text());
+    assert!(
+        report.text(usize::MAX).contains("power cut or reboot once (2m30s)"),
+        "{}",
+        report.text(usize::MAX)
+    );
     assert!(report.outages.is_empty());
     let html = report.render(Format::Html);
     let (headline, _) = html.split_once("<section").unwrap();
@@ -344,7 +348,7 @@ fn the_providers_report_has_one_line_and_no_target_in_any_format() {
         assert_eq!(text.contains("4711") && text.contains("192.0.2.1"), format != Format::Csv);
     }
     assert_eq!(report.render(Format::Csv).lines().count(), 3);
-    assert!(report_until(ago(850 * S)).text().contains("continued into the next period"));
+    assert!(report_until(ago(850 * S)).text(usize::MAX).contains("continued into the next period"));
 
     for (arguments, error) in [
         ("agent:atic", "no agent is named atic: did you mean attic?"),
@@ -370,7 +374,7 @@ fn the_providers_uptime_leaves_out_the_outages_that_are_not_the_lines() {
     // The line was down for 100 of the 850 seconds in which the host was on.
     let json = report.json();
     assert!(json.contains(r#""line_uptime":0.88"#) && json.contains(r#""uptime":0.75"#), "{json}");
-    for text in [report.text(), report.render(Format::Html)] {
+    for text in [report.text(usize::MAX), report.render(Format::Html)] {
         assert!(text.contains("88.23") && !text.contains("75.00"), "{text}");
     }
 }

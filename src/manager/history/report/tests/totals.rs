@@ -46,7 +46,7 @@ fn text_html_and_json_have_the_same_counts_and_totals() {
         let json = report.json();
         let document = json::parse(json.as_bytes()).unwrap();
         let line = document.get("line").unwrap();
-        let text = report.text();
+        let text = report.text(usize::MAX);
         let html = without_tags(&report.render(Format::Html));
         for (label, title, noun, count_key, ms_key) in [
             ("internet poor", "Poor", "period", "poor_periods", "poor_ms"),

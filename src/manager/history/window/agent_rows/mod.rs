@@ -70,7 +70,7 @@ pub struct HistoricalRow<C> {
 }
 
 /// The per-target state that is accumulated while one agent's history is replayed.
-pub(crate) struct AgentReplay<C> {
+pub struct AgentReplay<C> {
     pub(super) matcher: HistoryMatcher,
     records: RecordRouter,
     /// The run and the sequence number of the latest record.
@@ -409,7 +409,7 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
     }
 
     /// Returns when the latest probe started.
-    pub(crate) fn last_probe(&self) -> Option<Wall> {
+    pub fn last_probe(&self) -> Option<Wall> {
         self.timeline.last
     }
 

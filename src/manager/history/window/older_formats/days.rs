@@ -61,7 +61,7 @@ object_fields!(DailyStats: targets, until);
 object_fields!(SavedTarget: name, id, days, changes);
 
 impl DailyStats {
-    pub(crate) fn file(data: &Path) -> StateFile {
+    pub fn file(data: &Path) -> StateFile {
         StateFile::new(data.join("days.json"), "daily statistics")
     }
 
@@ -154,7 +154,7 @@ impl DailyStats {
     }
 
     /// Returns the period that the saved timeline of `target` covers, if there is one.
-    pub(crate) fn saved_period(&self, target: &Name) -> Option<Span> {
+    pub fn saved_period(&self, target: &Name) -> Option<Span> {
         Some(Span { from: self.target(target)?.changes().first()?.0, until: self.until? })
     }
 

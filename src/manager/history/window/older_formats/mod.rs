@@ -49,22 +49,22 @@ impl OlderFiles {
     }
 
     /// Writes all files, even if the first one fails.
-    pub(crate) fn save(&self, data: &Path) -> Result<()> {
+    pub fn save(&self, data: &Path) -> Result<()> {
         self.days.save(data).and(self.sites.save(data))
     }
 
-    pub(crate) fn exist(data: &Path) -> bool {
+    pub fn exist(data: &Path) -> bool {
         files::exists(DailyStats::file(data).path())
     }
 
     /// See [`files::StateFile::load`].
-    pub(crate) fn set_aside_damaged(data: &Path) -> Result<()> {
+    pub fn set_aside_damaged(data: &Path) -> Result<()> {
         let days = DailyStats::file(data).load::<DailyStats>().map(drop);
         days.and(SavedSites::set_aside_damaged(data))
     }
 
     /// Brings the files up to date, for a manager that keeps no timelines in memory.
-    pub(crate) fn update(core: &Core) -> Result<()> {
+    pub fn update(core: &Core) -> Result<()> {
         let fleet = core.fleet();
         let now = core.now();
         let window = Span { from: first_copied_day(now).span().from, until: now };
@@ -81,7 +81,7 @@ fn first_copied_day(now: Wall) -> Day {
 
 impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns the daily probe counts of `target` that were saved.
-    pub(crate) fn saved_days(&self, target: &Name) -> Days {
+    pub fn saved_days(&self, target: &Name) -> Days {
         self.saved.days.days(target, Days::new())
     }
 
@@ -92,7 +92,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     ///
     /// Fails while the files can't be read, because saving would replace them with what little the
     /// remaining records show.
-    pub(crate) fn files_for_rollback(
+    pub fn files_for_rollback(
         &mut self,
         core: &Core,
         days: &dyn Fn(&Self, &Name) -> Days,
@@ -108,7 +108,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Ok(OlderFiles { days: files.days.with_current_labels(&core.fleet().catalogue()), ..files })
     }
 
-    pub(crate) fn older_files(&self, now: Wall, days: &dyn Fn(&Self, &Name) -> Days) -> OlderFiles {
+    pub fn older_files(&self, now: Wall, days: &dyn Fn(&Self, &Name) -> Days) -> OlderFiles {
         let mut sites = SavedSites::complete_until(now);
         let mut unarchived_of_fleet = Vec::new();
         for (agent, replays) in &self.replays {

@@ -21,7 +21,7 @@ const SAVED_TRACES_MAX: usize = 200;
 
 /// The contents of `sites.json` and `lines.json`. A missing file has no entries.
 #[derive(Debug, Default)]
-pub(crate) struct SavedSites {
+pub struct SavedSites {
     sites: Vec<SavedSite>,
     /// The time up to which the outage timelines in `sites` are complete.
     until: Wall,

@@ -23,7 +23,7 @@ use crate::model::wording::leading_site;
 
 /// The document's style. A later file may override an earlier one. Those in `display` are also part
 /// of the pages.
-pub(crate) const STYLE: &str = concat!(
+pub const STYLE: &str = concat!(
     include_str!("../../style/colours.css"),
     include_str!("../../style/bars.css"),
     include_str!("../../style/chart.css"),
@@ -38,7 +38,7 @@ const LATE_MARK: &str = "†";
 impl Report {
     /// Formats the report as HTML. The `navigation` markup appears above the report on screen, and
     /// is hidden when the page is printed.
-    pub(crate) fn html(&self, navigation: Html) -> String {
+    pub fn html(&self, navigation: Html) -> String {
         let (kind, name, main) = if self.is_for_provider() {
             ("Line report", Some(leading_site(&self.sites[0].title)), self.provider_html())
         } else {

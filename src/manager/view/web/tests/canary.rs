@@ -14,7 +14,8 @@ use super::*;
 use crate::base::json::Field;
 use crate::base::text::truncate;
 use crate::base::units::{AddressFilter, HostPort};
-use crate::config::{Capabilities, Entry, agent_config_json, settings};
+use crate::config::schema::Entry;
+use crate::config::{Capabilities, agent_config_json, settings};
 use crate::fleet::{FleetAgent, FleetGroup, FleetTarget};
 use crate::manager::board::BoardView;
 use crate::manager::command::export;
@@ -27,6 +28,7 @@ use crate::model::line::{Hop, LineAddresses, LineEvidence, Trace};
 use crate::model::maintenance::{Maintenance, Span};
 use crate::model::{Certificate, Failure, FailureKind, Id, Tls};
 use crate::net::delivery::{Attempt, deliver};
+use crate::net::http::Dialer;
 use crate::net::resolve::Resolver;
 use crate::probe::ProbeRequest;
 
@@ -60,7 +62,7 @@ fn echo_server(response: &'static str) -> u16 {
         for mut stream in listener.incoming().flatten() {
             let from = [127, 0, 0, 1].into();
             let request =
-                crate::net::http::request::read(&mut BufReader::new(&stream), from).unwrap();
+                crate::net::http::request::tests::read(&mut BufReader::new(&stream), from).unwrap();
             let body = String::from_utf8_lossy(&request.body).replace('"', "");
             let key = request.header("x-api-key").unwrap_or_default();
             let echo = [key, request.query("key").unwrap_or_default(), &body].join("/");
@@ -107,7 +109,12 @@ fn collect_echoes() -> Echoes {
             events: Vec::new(),
             listed_max: None,
         };
-        let outcome = deliver(&resolver, &fleet.alerts[0], &Attempt::from(message), "".as_ref());
+        let outcome = deliver(
+            &Dialer::new(&resolver),
+            &fleet.alerts[0],
+            &Attempt::from(message),
+            "".as_ref(),
+        );
         echoes.deliveries.extend(outcome.err().map(|failed| failed.error.to_string()));
     }
     assert!(echoes.probes.len() >= 3 && echoes.deliveries.len() >= 2);

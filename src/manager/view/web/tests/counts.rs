@@ -106,7 +106,7 @@ fn read_headline(text: &str) -> (&'static str, usize) {
 }
 
 fn run_status(core: &Core, option: &str) -> String {
-    status::handle_status(core, &cli::parse(&status::PROGRAM, vec![option.into()]).unwrap())
+    status::handle_status(core, &cli::parse(&status::PROGRAM, vec![option.into()]).unwrap(), None)
         .unwrap()
 }
 

@@ -105,7 +105,7 @@ impl Houses {
 
     fn status_of(&self, selector: &str) -> String {
         let args = cli::parse(&status::PROGRAM, vec![selector.into()]).unwrap();
-        status::handle_status(&self.core, &args).unwrap()
+        status::handle_status(&self.core, &args, None).unwrap()
     }
 
     /// Applies the stored silences to the board, as the manager does every moment.

@@ -353,7 +353,9 @@ impl Scene {
     /// Returns the content of the status page for the public, or for a group.
     fn page_for(&self, group: Option<&str>) -> String {
         let grant = group.map_or(Grant::Public, |group| Grant::Group(made::name(group)));
-        let request = Request::parse(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
+        let request =
+            crate::net::http::request::tests::parse(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+                .unwrap();
         let query = Query::from_request(&request);
         let reply = page::document(&self.web.view(&grant), &query, true).ok().unwrap();
         self.content(&format!("/for/{}", group.unwrap_or("public")), reply)
@@ -616,7 +618,7 @@ fn every_screen_says_since_when_a_repaired_line_has_been_good() {
     }
     for words in [vec![], vec!["agent:pi".into()]] {
         let args = cli::parse(&status::PROGRAM, words).unwrap();
-        let text = status::handle_status(&scene.web.core, &args).unwrap();
+        let text = status::handle_status(&scene.web.core, &args, None).unwrap();
         assert_has(&text, &["good again for 10m, after packet loss"]);
     }
 }

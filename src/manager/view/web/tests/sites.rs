@@ -71,7 +71,9 @@ fn only_the_operator_and_its_own_group_see_the_outages_of_a_site() {
     let site = visible_text(&ask(&web, "/site/north-pi"));
     assert!(site.contains("Site uptime") && site.contains("70.00%"), "{site}");
 
-    let request = Request::parse(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
+    let request =
+        crate::net::http::request::tests::parse(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            .unwrap();
     for group in ["north", "south"] {
         let view = web.view(&Grant::Group(name(group)));
         let page = cached_page(&view, &Query::from_request(&request)).ok().unwrap();
@@ -223,7 +225,8 @@ fn only_the_operator_gets_the_page_of_a_site() {
         (Grant::Group(name("north")), "north-pi", false),
     ] {
         let head = format!("GET /site/{site} HTTP/1.1\r\nHost: localhost\r\n\r\n");
-        let query = Query::from_request(&Request::parse(head.as_bytes()).unwrap());
+        let query =
+            Query::from_request(&crate::net::http::request::tests::parse(head.as_bytes()).unwrap());
         assert_eq!(cached_page(&web.view(&grant), &query).is_ok(), is_served, "{site}");
     }
 }
