@@ -38,7 +38,10 @@ pub(super) fn check_credentials(fleet: &Fleet, problems: &mut Problems) {
         return;
     }
     for (index, target) in fleet.targets.iter().enumerate() {
-        if target.has_credentials() && target.agents.is_none() && target.group_agents.is_none() {
+        if target.has_credentials()
+            && target.agents.is_none()
+            && target.derived.group_agents.is_none()
+        {
             problems.report(format_args!("targets[{index}]"), || {
                 format!("a target with credentials needs \"agents\" if a remote agent is named {BUILT_IN}")
             });

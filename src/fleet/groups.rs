@@ -327,7 +327,7 @@ impl Fleet {
             let links = if groups.is_empty() { &targets } else { &unshared };
             let is_selected = members.contains(&agent.name)
                 || links.iter().any(|target| {
-                    let is_unassigned = groups.is_empty() && target.group_agents.is_none();
+                    let is_unassigned = groups.is_empty() && target.derived.group_agents.is_none();
                     (selects_by_name || is_unassigned) && target.probed_by(&agent.name)
                 });
             let agents = if is_selected { &mut selected_agents } else { &mut excluded_agents };
@@ -341,7 +341,7 @@ impl Fleet {
         }
 
         let groups_have_own_agents =
-            !selects_by_name && targets.iter().all(|target| target.group_agents.is_some());
+            !selects_by_name && targets.iter().all(|target| target.derived.group_agents.is_some());
         Selection {
             targets: Some(targets.into_iter().map(|target| target.name.clone()).collect()),
             excluded_agents,
@@ -432,16 +432,17 @@ impl Fleet {
 
     /// Copies each group's list of agents to the group's targets, as the default for targets that
     /// list no agents. Also derives what else the assignment needs to know about a target.
-    pub(crate) fn inherit_group_agents(&mut self) {
+    pub(crate) fn derive_targets(&mut self) {
         let by_group: HashMap<&Name, &Vec<Name>> =
             self.groups.iter().rev().map(|group| (&group.name, &group.agents)).collect();
         let misspelt = if by_group.is_empty() { BTreeMap::new() } else { self.misspelt_groups() };
         for target in &mut self.targets {
-            target.has_misspelt_group = target.group.iter().any(|it| misspelt.contains_key(it));
+            target.derived.has_misspelt_group =
+                target.group.iter().any(|it| misspelt.contains_key(it));
             let down_when = target.settings.down_when.or(self.defaults.settings.down_when);
-            target.is_down_on_any = down_when == Some(DownWhen::Any);
+            target.derived.is_down_on_any = down_when == Some(DownWhen::Any);
             let agents = target.group.as_ref().and_then(|group| by_group.get(group).copied());
-            target.group_agents = agents.filter(|agents| !agents.is_empty()).cloned();
+            target.derived.group_agents = agents.filter(|agents| !agents.is_empty()).cloned();
         }
     }
 

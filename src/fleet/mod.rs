@@ -151,7 +151,7 @@ impl Entry for Fleet {
 pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
     let mut fleet =
         parse_with_advice(&encoding::normalize_handwritten_json(text), spellings::read_fleet)?;
-    fleet.inherit_group_agents();
+    fleet.derive_targets();
     fleet.imply_built_in_agent();
     let problems = validate::validate(&fleet, rule);
     if !problems.is_empty() {
@@ -262,7 +262,7 @@ impl Fleet {
         for group in &mut self.groups {
             group.agents.retain(|agent| agent != name);
         }
-        self.inherit_group_agents();
+        self.derive_targets();
 
         self.agents.retain(|agent| !agent.is_implied);
         let count_before = self.agents.len();

@@ -49,8 +49,6 @@ fn as_settings(probe: &Target, rules: Rules) -> Settings {
         down_when: Some(rules.down_when),
         cert_days: rules.cert_days.or(Some(CERT_DAYS_DEFAULT)),
         needs_line: rules.needs_line,
-        urgent_by_default: None,
-        outage_after_by_default: None,
     }
 }
 
@@ -62,12 +60,12 @@ impl Fleet {
 
     /// Returns the `urgent` of targets and agents that don't set their own, including heartbeats.
     pub(crate) fn is_urgent_by_default(&self) -> bool {
-        self.defaults.settings.urgent_by_default.unwrap_or(true)
+        self.defaults.urgent.unwrap_or(true)
     }
 
     /// Returns the `outage_after` of a target or agent whose entry has this `own` value.
     pub(crate) fn outage_after(&self, own: Option<Duration>) -> Option<Duration> {
-        own.or(self.defaults.settings.outage_after_by_default)
+        own.or(self.defaults.outage_after)
     }
 
     /// Returns a copy of `target` in which every default is written out, for display.
@@ -83,8 +81,6 @@ impl Fleet {
                 // Hide the millisecond that `recheck_of` may have added.
                 shown.settings.retry_interval = shown.settings.retry_interval.min(Some(chosen));
             }
-            shown.settings.urgent_by_default = Some(self.is_urgent_by_default());
-            shown.settings.outage_after_by_default = self.outage_after(None);
             return shown;
         };
         if let Some(check_in) = shown.kind.check_in_settings() {

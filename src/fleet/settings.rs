@@ -31,11 +31,6 @@ pub struct Settings {
     pub cert_days: Option<u32>,
     /// This key is not available in `defaults`.
     pub needs_line: Option<bool>,
-    /// The `urgent` of [`Defaults`], whose released shape can't gain a field. Targets and agents
-    /// have fields of their own.
-    pub urgent_by_default: Option<bool>,
-    /// The same for `outage_after`.
-    pub outage_after_by_default: Option<Duration>,
 }
 
 impl Settings {
@@ -85,10 +80,6 @@ impl Settings {
             down_when: self.down_when.or(fallback.down_when),
             cert_days: self.cert_days.or(fallback.cert_days),
             needs_line: self.needs_line.or(fallback.needs_line),
-            urgent_by_default: self.urgent_by_default.or(fallback.urgent_by_default),
-            outage_after_by_default: self
-                .outage_after_by_default
-                .or(fallback.outage_after_by_default),
         }
     }
 }
@@ -99,6 +90,8 @@ pub struct Defaults {
     pub comment: Option<String>,
     pub settings: Settings,
     pub key_file: Option<String>,
+    pub urgent: Option<bool>,
+    pub outage_after: Option<Duration>,
 }
 
 impl Entry for Defaults {
@@ -107,8 +100,8 @@ impl Entry for Defaults {
         self.settings.visit_rule_keys(keys);
         keys.describe("the key file for agents without their own");
         keys.path("key_file", &mut self.key_file);
-        urgent_key(keys, &mut self.settings.urgent_by_default);
-        outage_after_key(keys, &mut self.settings.outage_after_by_default);
+        urgent_key(keys, &mut self.urgent);
+        outage_after_key(keys, &mut self.outage_after);
         keys.comment(&mut self.comment);
     }
 }

@@ -30,19 +30,7 @@ pub struct FleetTarget {
     /// The agents that the target's own entry lists, if any. [`FleetTarget::probed_by`] tells
     /// which agents actually probe the target.
     pub agents: Option<Vec<Name>>,
-    /// The agents listed by the target's group. They probe the target unless `agents` is set.
-    /// `None` if the target has no group, or its group lists no agents.
-    pub group_agents: Option<Vec<Name>>,
-    /// The agents that the manager has chosen for a target that names none, unless it is probed by
-    /// all agents.
-    pub assignment: Option<Arc<Assignment>>,
-    /// Whether the built-in agent skips this target even when it is assigned to all agents. Set if
-    /// the built-in agent is not enabled in the fleet file.
-    pub skips_built_in: bool,
-    /// Whether the target's group is not declared, and its name resembles another group's.
-    pub has_misspelt_group: bool,
-    /// Whether `down_when` is `any`, in the target's own entry or in `defaults`.
-    pub is_down_on_any: bool,
+    pub derived: Derived,
     pub depends_on: Vec<Name>,
     pub group: Option<Name>,
     pub tags: Vec<Name>,
@@ -59,6 +47,25 @@ pub struct FleetTarget {
     pub urgent: Option<bool>,
     /// The downtime from which an outage is announced. If `None`, `defaults` decides.
     pub outage_after: Option<Duration>,
+}
+
+/// What the [`Fleet`](super::Fleet) derives for a target from its other entries. None of it is
+/// written to the file.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct Derived {
+    /// The agents listed by the target's group. They probe the target unless it lists its own.
+    /// `None` if the target has no group, or its group lists no agents.
+    pub group_agents: Option<Vec<Name>>,
+    /// The agents that the manager has chosen for a target that names none, unless it is probed by
+    /// all agents.
+    pub assignment: Option<Arc<Assignment>>,
+    /// Whether the built-in agent skips this target even when it is assigned to all agents. Set if
+    /// the built-in agent is not enabled in the fleet file.
+    pub skips_built_in: bool,
+    /// Whether the target's group is not declared, and its name resembles another group's.
+    pub has_misspelt_group: bool,
+    /// Whether `down_when` is `any`, in the target's own entry or in `defaults`.
+    pub is_down_on_any: bool,
 }
 
 impl FleetTarget {

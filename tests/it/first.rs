@@ -318,6 +318,7 @@ fn an_agent_is_free_until_a_manager_configures_it() {
             name,
             take_over: false,
             flush,
+            remote_flush: flush,
             history_limit,
             key_rule,
             listen: None,

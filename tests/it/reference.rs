@@ -192,7 +192,8 @@ fn usual<T: Entry>() -> Vec<Setting> {
 #[test]
 fn the_reference_lists_every_key_of_the_fleet_file() {
     let target = tcpmon::testing::default_target();
-    let defaults = Defaults { settings: target.settings, ..Defaults::default() };
+    let defaults =
+        Defaults { settings: target.settings, urgent: target.urgent, ..Defaults::default() };
     let defaults = settings(&defaults);
     keys("file", "@", "", &usual::<Fleet>(), &[]);
     keys("agents", r#"{"agents":[@]}"#, "agents[0]", &usual::<FleetAgent>(), &[]);

@@ -58,7 +58,9 @@ impl Fleet {
     fn reasons(&self, target: &FleetTarget, placement: Option<&Placement>) -> Vec<String> {
         let reason = match &target.group {
             _ if target.agents.is_some() => "its \"agents\" key says so".to_string(),
-            Some(group) if target.group_agents.is_some() => format!("its group {group} says so"),
+            Some(group) if target.derived.group_agents.is_some() => {
+                format!("its group {group} says so")
+            }
             _ if target.kind.is_heartbeat() => {
                 "a heartbeat that names no agent checks in at the manager".to_string()
             }
@@ -258,7 +260,9 @@ impl Placement {
             }
             Some(AddressScope::Own) if !self.private_for.is_empty() => {
                 let finding = match self.stage {
-                    Stage::Home if target.is_down_on_any => "has answered in the manager's network",
+                    Stage::Home if target.derived.is_down_on_any => {
+                        "has answered in the manager's network"
+                    }
                     Stage::Home => "means the manager's host",
                     _ => "has answered on that host",
                 };

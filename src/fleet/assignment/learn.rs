@@ -153,7 +153,7 @@ impl Placements {
             if !self.anchored_elsewhere.contains(&address) {
                 placement.stay_in_lan(&self.home, &targets, &scouts, sighting);
             }
-            if targets[0].is_on_loopback() && targets.iter().any(|it| it.is_down_on_any) {
+            if targets[0].is_on_loopback() && targets.iter().any(|it| it.derived.is_down_on_any) {
                 placement.learn_loopback_of_lan(&self.home, &scouts);
             } else {
                 placement.learn(targets[0], &scouts);

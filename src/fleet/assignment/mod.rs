@@ -120,7 +120,7 @@ impl<'f> Roster<'f> {
         };
         let is_of_customer =
             target.group.as_ref().is_some_and(|group| self.customer_groups.contains(group));
-        let may_be_misplaced = target.has_misspelt_group
+        let may_be_misplaced = target.derived.has_misspelt_group
             && written_scope(target) == Some(AddressScope::Private)
             && placement.is_some_and(|placement| !placement.is_held());
         let has_ungrouped = self.candidates.iter().any(|candidate| !candidate.is_grouped);
@@ -190,7 +190,7 @@ impl FleetTarget {
     /// Returns the agents to which the target's own entry or its group restricts it, or `None` if
     /// the choice is left to the manager. Use [`FleetTarget::probed_by`] for the result.
     pub fn probers(&self) -> Option<&[Name]> {
-        let named = self.agents.as_deref().or(self.group_agents.as_deref());
+        let named = self.agents.as_deref().or(self.derived.group_agents.as_deref());
         if named.is_none() && self.needs_named_agents() {
             return Some(&*BUILT_IN_ONLY);
         }
@@ -199,13 +199,13 @@ impl FleetTarget {
 
     /// Returns the agents that probe the target, or `None` if all of them do.
     pub fn assigned_agents(&self) -> Option<&[Name]> {
-        self.probers().or_else(|| Some(&self.assignment.as_ref()?.agents))
+        self.probers().or_else(|| Some(&self.derived.assignment.as_ref()?.agents))
     }
 
     pub fn probed_by(&self, agent: &Name) -> bool {
         match self.assigned_agents() {
             Some(list) => list.contains(agent),
-            None => !self.skips_built_in || agent.as_str() != BUILT_IN,
+            None => !self.derived.skips_built_in || agent.as_str() != BUILT_IN,
         }
     }
 }
@@ -217,14 +217,14 @@ impl Fleet {
     pub(crate) fn assign(&mut self, placements: Option<&Placements>) {
         let assignments = self.assignments(placements);
         for (target, assignment) in self.targets.iter_mut().zip(assignments) {
-            target.assignment = assignment;
+            target.derived.assignment = assignment;
         }
         self.imply_built_in_agent();
     }
 
     /// Returns whether [`Fleet::assign`] would change no assignment.
     pub(crate) fn is_assigned_by(&self, placements: &Placements) -> bool {
-        let current = self.targets.iter().map(|target| &target.assignment);
+        let current = self.targets.iter().map(|target| &target.derived.assignment);
         current.eq(&self.assignments(Some(placements)))
     }
 
@@ -272,14 +272,14 @@ impl Fleet {
         self.agents.retain(|agent| !agent.is_implied);
         let is_implied = self.agent(built_in).is_none()
             && self.targets.iter().any(|target| {
-                let may_imply = target.needs_named_agents() || target.assignment.is_some();
+                let may_imply = target.needs_named_agents() || target.derived.assignment.is_some();
                 may_imply && target.assigned_agents().is_some_and(|list| list.contains(built_in))
             });
         if is_implied {
             self.agents.push(FleetAgent::implied());
         }
         for target in &mut self.targets {
-            target.skips_built_in = is_implied;
+            target.derived.skips_built_in = is_implied;
         }
     }
 }

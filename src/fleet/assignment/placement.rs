@@ -189,7 +189,7 @@ impl Placements {
             if self.by_address.is_empty() { None } else { self.by_address.get(&key_of(target)) };
         let known = known.map(Arc::as_ref);
         if target.is_on_loopback() && known.is_none_or(Placement::is_unclaimed) {
-            let other = self.of_other_spelling(target).filter(|_| !target.is_down_on_any);
+            let other = self.of_other_spelling(target).filter(|_| !target.derived.is_down_on_any);
             return other.or(known).or(Some(&*UNTRIED));
         }
         let is_in_lan = written_scope(target) == Some(AddressScope::Private)
@@ -328,7 +328,7 @@ impl Placements {
 /// the rules of [`Placements::learn`].
 fn stays_on_host(target: &FleetTarget, fleet: &Fleet, host: &Placement) -> bool {
     let has_other_meaning =
-        target.probers().is_some() || target.group.is_some() || target.is_down_on_any;
+        target.probers().is_some() || target.group.is_some() || target.derived.is_down_on_any;
     if !target.is_on_loopback() || has_other_meaning || host.holders.is_empty() {
         return false;
     }

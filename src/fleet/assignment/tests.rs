@@ -25,7 +25,7 @@ fn probers(fleet: &Fleet) -> String {
     let agents = fleet.agents.iter().map(|agent| &agent.name);
     let names: Vec<Name> =
         agents.filter(|name| fleet.targets[0].probed_by(name)).cloned().collect();
-    let is_trial = fleet.targets[0].assignment.as_ref().is_some_and(|it| it.is_trial);
+    let is_trial = fleet.targets[0].derived.assignment.as_ref().is_some_and(|it| it.is_trial);
     names.join(" ") + if is_trial { "?" } else { "" }
 }
 
@@ -67,7 +67,7 @@ impl Play {
     /// A fleet that an earlier release has been monitoring from all agents, with `pins` saved.
     fn upgraded(target: &str, pins: &str) -> Play {
         let mut play = Play::new(target);
-        play.fleet.targets[0].assignment = None;
+        play.fleet.targets[0].derived.assignment = None;
         play.fleet.update_catalogue(Wall(1));
         play.placements = Placements::read(&json::parse(pins.as_bytes()).unwrap()).unwrap();
         play.placements.adopt(&play.fleet);
@@ -438,7 +438,7 @@ fn with_down_when_any_a_loopback_address_is_checked_on_every_host_of_the_lan() {
         play.locations = loopback_play().locations;
         play.see(before);
         play.fleet.defaults.settings.down_when = Some(DownWhen::Any);
-        play.fleet.inherit_group_agents();
+        play.fleet.derive_targets();
         assert_eq!(play.see(after), expected, "{before}");
     }
 }
@@ -720,6 +720,6 @@ fn a_private_address_in_a_misspelt_group_is_kept_from_other_groups() {
     play.see("xxxxx");
     let title = [crate::fleet::edit::Setting::new("title", "sohp")];
     play.fleet.set(&play.fleet.selector("group:sohp"), &title, None).unwrap();
-    play.fleet.inherit_group_agents();
+    play.fleet.derive_targets();
     assert!(play.see("xxxxx").contains("shop"));
 }

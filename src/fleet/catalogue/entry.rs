@@ -315,14 +315,7 @@ object_fields!(Terms: zone, goal);
 /// Returns the settings that affect how results are evaluated, omitting those that only affect
 /// probing.
 pub(super) fn rule_settings(settings: Settings) -> Settings {
-    Settings {
-        timeout: None,
-        retries: None,
-        retry_interval: None,
-        urgent_by_default: None,
-        outage_after_by_default: None,
-        ..settings
-    }
+    Settings { timeout: None, retries: None, retry_interval: None, ..settings }
 }
 
 /// Only the settings of [`rule_settings`] are stored.

@@ -400,8 +400,9 @@ pub(super) fn state_of(target: &FleetTarget, traits: Arc<Traits>) -> TargetState
 /// `id_of` resolves the names in `depends_on`; those that it can't resolve are dropped.
 pub(super) fn traits_of(target: &FleetTarget, id_of: impl Fn(&Name) -> Option<TargetId>) -> Traits {
     let agents = target.assigned_agents();
-    let inherits_agents = target.agents.is_none() && agents == target.group_agents.as_deref();
-    let assignment = target.assignment.as_ref().filter(|_| target.probers().is_none());
+    let inherits_agents =
+        target.agents.is_none() && agents == target.derived.group_agents.as_deref();
+    let assignment = target.derived.assignment.as_ref().filter(|_| target.probers().is_none());
     Traits {
         group: target.group.clone(),
         agents: if inherits_agents { None } else { agents.map(<[Name]>::to_vec) },

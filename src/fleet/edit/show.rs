@@ -100,6 +100,7 @@ impl Fleet {
     pub(crate) fn setting_rows(&self, section: Section, index: usize) -> Vec<SettingRow> {
         let mut defaults = self.defaults.clone();
         defaults.settings = self.in_force(&FleetTarget::default()).settings;
+        defaults.urgent = Some(self.is_urgent_by_default());
         let mut rows = match section {
             Section::Target => target_rows(&self.in_force(&self.targets[index])),
             Section::Agent => {

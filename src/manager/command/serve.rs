@@ -121,7 +121,7 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
     } else if files::is_locked(&data)? {
         None
     } else {
-        Some(start_core(args, options)?)
+        Some(start_core(options)?)
     };
     let start = Start { runs_manager: core.is_some(), is_terminal: io::stdin().is_terminal() };
     let FirstFile { path, list } = first_file::find(args, start)?;
@@ -167,6 +167,9 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
         ask: &ask,
         confirms: start.is_terminal,
         zone: machine_zone(),
+        directory: ".".into(),
+        known_changes: RefCell::default(),
+        without_agent: RefCell::default(),
     };
     // Ignore write errors, so that a closed stdout ends the menu just like the end of input.
     let _ = menu.run(list, &mut Console::on_stdout(&lines(io::stdin())?, &mut io::stdout()));
@@ -206,7 +209,7 @@ fn wait_for_agents(core: &Core) {
 /// Runs the manager without the menu. Returns only if it fails to start.
 pub fn serve(args: &Args) -> Result<String, EarlyExit> {
     let access = Access::read(args)?;
-    let core = start_core(args, parse_options(args)?)?;
+    let core = start_core(parse_options(args)?)?;
     core.set_http_address(access.as_ref().map(|access| access.listen));
     let last_event = core.board().last_event();
     core.watch_data_dir(control_server::listen)?;
@@ -259,13 +262,13 @@ fn log_local_probing_hint(core: &Core) -> bool {
 
 fn parse_options(args: &Args) -> Result<ManagerOptions, EarlyExit> {
     let name = args.parsed("--name", str::parse::<Name>)?;
+    let flush = args.parsed("--flush", |text| parse_flush_delay(FLUSH_MAX, text))?;
     Ok(ManagerOptions {
         data: args::data_dir(args)?,
         name: name.unwrap_or_else(|| host::name("manager")),
         take_over: args.flag("--take-over"),
-        flush: args
-            .parsed("--flush", |text| parse_flush_delay(FLUSH_MAX, text))?
-            .unwrap_or(FLUSH_DEFAULT),
+        flush: flush.unwrap_or(FLUSH_DEFAULT),
+        remote_flush: flush.unwrap_or(REMOTE_FLUSH_DEFAULT),
         history_limit: args
             .value("--history-limit", |text| parse_size_at_least(HISTORY_LIMIT_MIN, text))?,
         key_rule: key_rule(args),
@@ -273,11 +276,8 @@ fn parse_options(args: &Args) -> Result<ManagerOptions, EarlyExit> {
     })
 }
 
-fn start_core(args: &Args, options: ManagerOptions) -> Result<Arc<Core>> {
+fn start_core(options: ManagerOptions) -> Result<Arc<Core>> {
     let core = Core::start(ManagerOptions { listen: listening::address(&options)?, ..options })?;
-    if !args.flag("--flush") {
-        core.remote_flush.get_or_init(|| REMOTE_FLUSH_DEFAULT);
-    }
     // Agents can trigger retention before the archiver has started.
     core.archive.is_catching_up.store(true, Ordering::Relaxed);
     Ok(core)

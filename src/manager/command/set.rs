@@ -261,7 +261,7 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
     let mut hints = Vec::new();
     let mut moved = Vec::new();
     for (old, new) in before.targets.iter().zip(&after.targets) {
-        let names_agents = new.agents.is_some() || new.group_agents.is_some();
+        let names_agents = new.agents.is_some() || new.derived.group_agents.is_some();
         if new.has_credentials() && !old.has_credentials() && !names_agents {
             moved.push(new.name.as_str());
         }
@@ -305,7 +305,7 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
 /// Returns the warnings about secrets and agents in groups that an edit has given rise to.
 fn secret_hints(before: &Fleet, after: &Fleet) -> Vec<String> {
     let mut after = after.clone();
-    after.inherit_group_agents();
+    after.derive_targets();
     if after.agents == before.agents && after.groups == before.groups {
         // Only the targets that now send something else, or to other agents, are concerned.
         let mut earlier = before.targets.iter();

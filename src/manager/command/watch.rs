@@ -95,6 +95,7 @@ fn start_temporary_manager(args: &Args) -> Result<TempDir, EarlyExit> {
         name: host::name("manager"),
         take_over: false,
         flush: Duration::ZERO,
+        remote_flush: Duration::ZERO,
         history_limit: HISTORY_LIMIT_MIN,
         key_rule: KeyRule::Required,
         listen: None,

@@ -2,6 +2,8 @@
 //! active fleet, the `Board` of target states and the event log. [`crate::manager::runtime`] starts
 //! the threads.
 
+mod options;
+
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -16,7 +18,9 @@ use crate::base::memory;
 use crate::base::time_zone::Zone;
 use crate::base::units::HostPort;
 use crate::config;
-use crate::fleet::{Catalogue, Fleet, KeyRule};
+use crate::fleet::{Catalogue, Fleet};
+use crate::link::channel::{self, Channel, LocalEndpoint};
+use crate::link::protocol::{self, Message, Role};
 use crate::manager::board::Board;
 use crate::manager::silences::{SilenceRequest, Silences, all_up};
 use crate::manager::store::agent_state;
@@ -24,10 +28,6 @@ use crate::manager::store::archive::ArchiveStore;
 use crate::manager::store::history::History;
 use crate::model::budget::Cost;
 use crate::model::key::Identity;
-use crate::sys::{boot_time, budget, clock};
-
-use crate::link::channel::{self, Channel, LocalEndpoint};
-use crate::link::protocol::{self, Message, Role};
 use crate::model::maintenance::Pattern;
 use crate::model::{Id, Mono, Name, Wall};
 use crate::net::http::access::Access;
@@ -37,10 +37,10 @@ use crate::sys::clock::steady::{Reading, SteadyClock};
 use crate::sys::files::{self, StateFile};
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{Pool, STACK_BYTES, lock};
+use crate::sys::{boot_time, budget, clock};
 
-/// Minimum history limit in bytes. A smaller value would delete nearly everything, and most likely
-/// means that the unit was left out.
-pub const HISTORY_LIMIT_MIN: u64 = 1024 * 1024;
+pub use options::{FLUSH_DEFAULT, HISTORY_LIMIT_MIN, ManagerOptions, REMOTE_FLUSH_DEFAULT};
+
 /// How long a failure is remembered after it last occurred. If it recurs within this time, it is
 /// not logged again.
 const FAILING_FOR: Duration = Duration::from_secs(300);
@@ -57,26 +57,6 @@ const FIRST_KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 const SYNCS_MAX: usize = 1000;
 /// The descriptors for an agent's link and history, or for a delivery to a receiver.
 const DESCRIPTORS_PER_PEER: usize = 4;
-/// The default of [`ManagerOptions::flush`].
-pub const FLUSH_DEFAULT: Duration = Duration::from_secs(15);
-/// The same for remote agents, whose own copies don't share a power cut with the manager's.
-pub const REMOTE_FLUSH_DEFAULT: Duration = Duration::from_secs(60);
-
-#[derive(Debug, Clone)]
-pub struct ManagerOptions {
-    pub data: PathBuf,
-    pub name: Name,
-    /// Whether to reconfigure agents that another manager has configured.
-    pub take_over: bool,
-    /// Maximum time that results may wait before being fsynced. Agents keep their own copies of the
-    /// results until the fsync.
-    pub flush: Duration,
-    /// Maximum total size of all histories, in bytes.
-    pub history_limit: u64,
-    /// Whether connections to other hosts must use a key.
-    pub key_rule: KeyRule,
-    pub listen: Option<SocketAddr>,
-}
 
 /// Holds one agent's history, or `None` while it is not open.
 pub type HistorySlot = Arc<Mutex<Option<History>>>;
@@ -86,8 +66,6 @@ type PageServer = dyn Fn(Arc<Access>) -> Result<SocketAddr> + Send + Sync;
 
 pub struct Shared {
     pub options: ManagerOptions,
-    /// Replaces [`ManagerOptions::flush`] for remote agents. It is set unless `--flush` was given.
-    pub remote_flush: OnceLock<Duration>,
     pub identity: Identity,
     /// A random value that identifies this process.
     instance: Id,
@@ -122,7 +100,7 @@ pub struct Shared {
     /// The address on which the manager listens for connections from agents. It is set once the
     /// listener is bound.
     pub listens_on: OnceLock<SocketAddr>,
-    /// The value of `--http-token-file`.
+    /// The file with the page's token. In a container, `up --share` sets it while the manager runs.
     pub token_file: OnceLock<PathBuf>,
     /// Serves the page on a further address. It is set once the first listener is bound.
     pub serve_page: OnceLock<Box<PageServer>>,
@@ -160,7 +138,6 @@ impl Shared {
             syncers: Pool::new("sync", STACK_BYTES, SYNCS_MAX),
             retaining: Mutex::default(),
             history_limit: files::disk_quota(data, options.history_limit),
-            remote_flush: OnceLock::new(),
             listens_on: OnceLock::new(),
             token_file: OnceLock::new(),
             serve_page: OnceLock::new(),

@@ -47,6 +47,7 @@ impl ManagerOptions {
             name: "main".parse().expect("a name"),
             take_over: false,
             flush: FLUSH_DEFAULT,
+            remote_flush: FLUSH_DEFAULT,
             history_limit: u64::MAX,
             key_rule: KeyRule::Required,
             listen: None,
@@ -83,10 +84,14 @@ impl SimManager {
         history_limit: u64,
     ) -> Result<SimManager> {
         let name = name.clone();
-        let options =
-            ManagerOptions { name, take_over, history_limit, ..ManagerOptions::of_test(data) };
+        let options = ManagerOptions {
+            name,
+            take_over,
+            history_limit,
+            remote_flush: REMOTE_FLUSH_DEFAULT,
+            ..ManagerOptions::of_test(data)
+        };
         let core = Core::assemble(options, None)?;
-        core.remote_flush.get_or_init(|| REMOTE_FLUSH_DEFAULT);
         core.load(fleet)?;
         let now = clock::mono();
         Ok(SimManager {

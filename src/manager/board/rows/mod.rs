@@ -425,7 +425,7 @@ impl Rows {
 fn role(target: &FleetTarget, down_when: DownWhen, is_site: bool) -> Role {
     if !is_site || !lost_target::applies_to(down_when) {
         Role::Viewpoint
-    } else if target.agents.is_some() || target.group_agents.is_some() {
+    } else if target.agents.is_some() || target.derived.group_agents.is_some() {
         Role::NamedSite
     } else {
         Role::Site

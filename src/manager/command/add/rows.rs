@@ -218,7 +218,7 @@ impl AddOutcome {
             let is_obvious = hint::IS_IN_MENU.get() && fleet.is_single_site();
             let mut fleet = fleet.clone();
             fleet.targets.drain(..first_new);
-            fleet.inherit_group_agents();
+            fleet.derive_targets();
             let placements = &mut placements.clone();
             placements.locate_host(&fleet, &|_| None);
             fleet.assign(Some(placements));

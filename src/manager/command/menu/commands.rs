@@ -194,7 +194,7 @@ impl Menu<'_> {
                 let before = self.core.map(|core| core.fleet());
                 let outcome = command(args, &self.editor());
                 if let Some((core, before)) = self.core.zip(before) {
-                    console.known_changes.extend(core.fleet().changes_since(&before));
+                    self.known_changes.borrow_mut().extend(core.fleet().changes_since(&before));
                 }
                 return outcome;
             }

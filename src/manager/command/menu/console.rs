@@ -1,8 +1,7 @@
-//! The menu's prompts and output, and what it remembers of the user's answers.
+//! The menu's prompts and output.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::VecDeque;
 use std::io::{self, IsTerminal, Write};
-use std::path::PathBuf;
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
@@ -35,12 +34,6 @@ pub struct Console<'a> {
     pub(super) chosen_item: Option<String>,
     /// Lines that have been received, and that the next prompts get.
     pub(super) unread: VecDeque<String>,
-    /// The manager's notices that would only repeat what the user has just done.
-    pub(super) known_changes: HashSet<String>,
-    /// The directory whose files item 1 lists.
-    pub(super) directory: PathBuf,
-    /// The fleet files for which the user has declined this host's agent.
-    pub(super) without_agent: Vec<PathBuf>,
 }
 
 impl<'a> Console<'a> {
@@ -53,9 +46,6 @@ impl<'a> Console<'a> {
             columns: None,
             chosen_item: None,
             unread: VecDeque::new(),
-            known_changes: HashSet::new(),
-            directory: ".".into(),
-            without_agent: Vec::new(),
         }
     }
 

@@ -34,7 +34,7 @@ impl Menu<'_> {
         named: Named,
     ) -> io::Result<Attempt> {
         let can_load = list.is_fleet_file && named == Named::InItem;
-        let path = conversion_path(&list.path, &self.fleet_path(), &console.directory);
+        let path = conversion_path(&list.path, &self.fleet_path(), &self.directory);
         if can_load && !files::exists(&path) {
             return self.load(console, &list.path, "");
         }

@@ -88,7 +88,7 @@ impl Menu<'_> {
         let Ok(fleet) = fleet_file::read(path) else { return Ok(false) };
         let has_agents = !fleet.agents.iter().all(FleetAgent::is_built_in);
         let missing = self.missing_agents(&fleet);
-        let is_needed = !is_declined(console, path) && (!has_agents || !missing.is_empty());
+        let is_needed = !self.is_declined(path) && (!has_agents || !missing.is_empty());
         if occasion == Occasion::Results && !is_needed {
             return Ok(false);
         }
@@ -142,7 +142,9 @@ impl Menu<'_> {
         fleet: &Fleet,
     ) -> io::Result<()> {
         let kept = fleet.targets.iter().filter(|target| {
-            target.has_credentials() && target.agents.is_none() && target.group_agents.is_none()
+            target.has_credentials()
+                && target.agents.is_none()
+                && target.derived.group_agents.is_none()
         });
         let names: Vec<&str> = kept.map(|target| target.name.as_str()).collect();
         if names.is_empty() {
@@ -185,7 +187,7 @@ impl Menu<'_> {
         agent: &HostAgent,
         question: Question,
     ) -> io::Result<bool> {
-        if !self.confirms || is_declined(console, path) {
+        if !self.confirms || self.is_declined(path) {
             let command =
                 hint::manager(&format!("set agent:{} address={}", agent.name, agent.address));
             return console
@@ -208,9 +210,13 @@ impl Menu<'_> {
         let is_accepted = answer == Some(true);
         // Somebody who starts item 1 again hasn't decided yet.
         if !is_accepted && console.chosen_item.as_deref() != Some("1") {
-            console.without_agent.push(absolute_path(path));
+            self.without_agent.borrow_mut().push(absolute_path(path));
         }
         Ok(is_accepted)
+    }
+
+    fn is_declined(&self, path: &Path) -> bool {
+        self.without_agent.borrow().contains(&absolute_path(path))
     }
 
     /// Returns the agents that `fleet` expects on this host, and that the manager has no contact with.
@@ -277,10 +283,6 @@ impl Menu<'_> {
             format!("To get them back, type 1 and load {} again.", previous_path.display()),
         ])
     }
-}
-
-fn is_declined(console: &Console<'_>, path: &Path) -> bool {
-    console.without_agent.contains(&absolute_path(path))
 }
 
 /// Adds `agent` to `fleet`. If it `takes_over`, the manager stops probing, unless the fleet has

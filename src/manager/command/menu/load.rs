@@ -52,7 +52,7 @@ impl Menu<'_> {
                 .print_line("A manager is already running. Type 2 to change its configuration.")?;
             return self.add_agent_to_current_file(console, Occasion::Loaded);
         }
-        let names = loadable_files(&console.directory);
+        let names = loadable_files(&self.directory);
         if !names.is_empty() {
             let list = text::format_list(&names, LISTED_FILES_MAX);
             console.print_line(&format!("Files in this directory: {list}"))?;
@@ -135,7 +135,7 @@ impl Menu<'_> {
             format!("and {count} more; type validate")
         });
         // The manager logs some of them too.
-        console.known_changes.extend(lines.clone());
+        self.known_changes.borrow_mut().extend(lines.clone());
         console.print_lines(lines)
     }
 
@@ -283,7 +283,7 @@ impl Menu<'_> {
         if let Some((core, previous)) = self.core.zip(previous) {
             if !self.is_in_use(&previous_path) {
                 // That another file differs is no news.
-                console.known_changes.extend(core.fleet().changes_since(&previous));
+                self.known_changes.borrow_mut().extend(core.fleet().changes_since(&previous));
             }
             self.warn_of_dropped_agents(console, &previous_path, &previous)?;
         }

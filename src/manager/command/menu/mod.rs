@@ -18,6 +18,8 @@ mod mail;
 mod screen;
 mod switch;
 
+use std::cell::RefCell;
+use std::collections::HashSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -60,6 +62,12 @@ pub struct Menu<'a> {
     pub confirms: bool,
     /// This machine's time zone, which is written into a new fleet file. `None` if it is unknown.
     pub zone: Option<Zone>,
+    /// The directory whose files item 1 lists.
+    pub directory: PathBuf,
+    /// The manager's notices that would only repeat what the user has just done.
+    pub known_changes: RefCell<HashSet<String>>,
+    /// The fleet files for which the user has declined this host's agent.
+    pub without_agent: RefCell<Vec<PathBuf>>,
 }
 
 /// A line that was typed at the first prompt.
@@ -182,8 +190,8 @@ impl Menu<'_> {
     /// Prints what the manager in this process has logged since the last call.
     fn print_notices(&self, console: &mut Console<'_>) -> io::Result<()> {
         let mut notices = self.core.map(|core| core.take_notices()).unwrap_or_default();
-        notices.retain(|notice| !console.known_changes.contains(notice));
-        console.known_changes.clear();
+        let known_changes = self.known_changes.take();
+        notices.retain(|notice| !known_changes.contains(notice));
         console.print_lines(notices)
     }
 

@@ -97,7 +97,7 @@ pub(super) fn public_hosts_hint(fleet: &Fleet) -> Option<String> {
 /// Counts the public networks and host names that the manager itself probes.
 fn count_public_hosts(fleet: &Fleet) -> usize {
     let mut fleet = fleet.clone();
-    fleet.inherit_group_agents();
+    fleet.derive_targets();
     let built_in = FleetAgent::built_in().name;
     let mut hosts = HashSet::new();
     for target in &fleet.targets {

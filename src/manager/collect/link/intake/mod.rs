@@ -284,9 +284,9 @@ impl Intake {
     /// A session's first fsync gets no extra time, because an agent that has had no acknowledgement
     /// suspects its path of dropping large packets.
     fn sync_interval(&self) -> Duration {
-        let manager = &self.link.manager;
+        let options = &self.link.manager.options;
         let may_wait = self.has_synced && self.link.contact != Contact::BuiltIn;
-        manager.remote_flush.get().copied().filter(|_| may_wait).unwrap_or(manager.options.flush)
+        if may_wait { options.remote_flush } else { options.flush }
     }
 
     /// Schedules the next fsync. It is due within the regular interval, or sooner if the agent would

@@ -66,6 +66,9 @@ impl Desk {
             ask: &ask,
             confirms: self.is_terminal,
             zone: None,
+            directory: self.dir.path().to_path_buf(),
+            known_changes: Default::default(),
+            without_agent: Default::default(),
         };
         let dir = self.dir.path().display().to_string();
         let input = answers.replace("DIR", &dir).replace('|', "\n") + "\n";
@@ -74,7 +77,6 @@ impl Desk {
         let mut console = Console::new(&input, &mut out);
         // The tests themselves may run on a terminal.
         console.echoes = true;
-        console.directory = self.dir.path().to_path_buf();
         menu.run(None, &mut console).unwrap();
         String::from_utf8(out).unwrap().replace(&dir, "DIR")
     }

@@ -63,7 +63,7 @@ fn run_menu(
     };
     let (path, data) = (path.to_path_buf(), core.data().to_path_buf());
     // The checkout may have files of its user's.
-    console.directory = data.join("keys");
+    let directory = data.join("keys");
     let zone = "CET-1CEST,M3.5.0,M10.5.0/3".parse().ok();
     Menu {
         path,
@@ -73,6 +73,9 @@ fn run_menu(
         ask: &state,
         confirms: true,
         zone,
+        directory,
+        known_changes: Default::default(),
+        without_agent: Default::default(),
     }
     .run(None, console)
 }
@@ -405,6 +408,9 @@ fn set_by_menu(path: &Path, entry: &str, settings: &[Setting]) {
         ask: &|_| Ok(String::new()),
         confirms: false,
         zone: None,
+        directory: ".".into(),
+        known_changes: Default::default(),
+        without_agent: Default::default(),
     };
     let mut out = Vec::new();
     menu.run(None, &mut Console::new(&input, &mut out)).unwrap();
@@ -479,6 +485,9 @@ fn run_logging_requests(core: &Arc<Core>, answers: &str) -> String {
         ask: &ask,
         confirms: false,
         zone: None,
+        directory: ".".into(),
+        known_changes: Default::default(),
+        without_agent: Default::default(),
     };
     let input = lines(io::Cursor::new(answers.to_string())).unwrap();
     let mut out = Vec::new();
