@@ -403,8 +403,8 @@ impl RunResult {
 }
 
 /// Fails if `text`, which is meant for people, has a word that another has replaced.
-#[cfg(test)]
 #[track_caller]
+#[cfg(test)]
 pub fn assert_plain(text: &str) {
     if let Some(word) = tests::find_retired(text) {
         panic!("\"{word}\" is a retired word:\n{text}");

@@ -61,9 +61,9 @@ impl Prober {
     }
 }
 
-#[cfg(test)]
 impl Prober {
     /// Polls a heartbeat as a worker thread does, and returns the result.
+    #[cfg(test)]
     pub fn poll_heartbeat(&self, job: &Job) -> crate::model::Sample {
         let request = crate::probe::ProbeRequest {
             resolver: &self.resolver,

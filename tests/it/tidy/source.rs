@@ -20,7 +20,7 @@ impl Source {
         // Some files in `src` have only test code, too: modules of tests, and simulated edges.
         let starts = |place: &&str| path.starts_with(*place);
         let ends = |name: &&str| path.ends_with(*name);
-        let only_tests = ["tests/", "src/sim/"].iter().any(starts)
+        let only_tests = ["tests/", "src/sim/", "src/testing.rs"].iter().any(starts)
             || ["/tests.rs", "/examples.rs"].iter().any(ends)
             || path.contains("/tests/");
         let tests_at = if only_tests { 0 } else { tests_at(&code) };
