@@ -16,7 +16,6 @@ use crate::base::units::format_duration;
 use crate::model::{RESULTS_MAX, RETRIES_MAX};
 
 pub mod agent;
-pub mod capability;
 pub mod headers;
 pub mod http;
 pub mod kind_keys;
@@ -29,7 +28,6 @@ pub mod unknown_keys;
 
 pub use agent::{HttpSecrets, restore_secrets, split_secrets};
 pub use agent::{agent_config_json, parse_agent_config};
-pub use capability::{Capabilities, Limitations};
 pub use parse_context::{Problem, Problems, locate_problems, quoted, unknown_name_message};
 pub use probe_modules::{
     MODULE_DEFAULT, MODULE_TIMEOUT_MAX, MODULES_BYTES_MAX, ProbeModule, parse_modules,

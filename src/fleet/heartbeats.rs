@@ -119,8 +119,6 @@ pub(super) fn check_heartbeats(fleet: &Fleet, problems: &mut Problems) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::json::{self, Field};
-    use crate::config::capability::Capabilities;
     use crate::config::{agent_config_json, parse_agent_config};
     use crate::fleet::{KeyRule, parse_fleet};
     use crate::model::Rules;
@@ -197,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_gets_a_schedule_with_the_rules_of_its_zone_unless_it_is_too_old() {
+    fn an_agent_gets_a_schedule_with_the_rules_of_its_zone() {
         let target = r#"{"name":"a","cron":"30 2 * * *","zone":"Asia/Tokyo"}"#;
         let mut fleet = parse(r#""local":true"#, target).unwrap();
         let tokyo = Zone::from_named_rule("Asia/Tokyo", "JST-9");
@@ -208,9 +206,6 @@ mod tests {
         let text = agent_config_json(&targets);
         assert_eq!(read(&text).unwrap(), targets);
         assert!(read(&text.replace(r#""zone_rules":"JST-9","#, "")).is_err(), "{text}");
-
-        let older = json::parse(br#"["heartbeat"]"#).unwrap();
-        assert!(Capabilities::read(&older).unwrap().adapt(&targets.into()).0.is_empty());
     }
 
     #[test]

@@ -6,20 +6,19 @@
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind::TimedOut, Write};
-use std::net::{IpAddr, Shutdown, TcpStream};
+use std::net::{Shutdown, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::error::{Context, Error, ErrorKind, tidy_os_message};
 use crate::base::text;
 use crate::base::units::HostPort;
-use crate::config::Capabilities;
 use crate::link::protocol::compact::{Compactor, Expander};
 use crate::link::protocol::encryption::{CipherState, sealed_len};
 use crate::link::protocol::handshake::{Opening, Refusal, Secrets, Side, read_opening};
 use crate::link::protocol::{
     HANDSHAKE_TIMEOUT_S, HELLO_BYTES_MAX, Hello, IDLE_TIMEOUT_S, LINE_BYTES_MAX, Message, Open,
-    ProvenHello, Role,
+    Role,
 };
 use crate::model::key::{Identity, Key};
 use crate::model::{Id, Mono, Name, TEXT_LEN_MAX};
@@ -39,10 +38,6 @@ pub struct Channel {
     /// The peer's hello message. The ID in it is always verified, but the name is verified only if
     /// the link uses a key.
     pub peer: Hello,
-    /// The capabilities listed in the peer's hello, if any.
-    pub capabilities: Option<Capabilities>,
-    /// The peer's own IP address as reported in its hello message, if any.
-    pub reported_addr: Option<IpAddr>,
     pub key: Option<Key>,
     /// A secret that is unique to this session and known only to its two ends.
     pub session_secret: [u8; 32],
@@ -230,13 +225,7 @@ impl LocalEndpoint<'_> {
             Some(key_owner) if self.role == Role::Agent => key_owner,
             _ => self.name,
         };
-        Hello {
-            role: self.role,
-            id: self.identity.id,
-            name: name.clone(),
-            instance: self.instance,
-            at: clock::wall(),
-        }
+        Hello::new(self.role, self.identity.id, name.clone(), self.instance, clock::wall())
     }
 }
 
@@ -309,16 +298,6 @@ pub fn accept_handshake<T>(
     me: &LocalEndpoint<'_>,
     select_key: impl FnOnce(&Open) -> Result<Option<Key>, Refusal>,
     admit: impl FnOnce(&Hello, Option<&Key>, &[u8; 32]) -> Result<T, Refusal>,
-) -> Result<(Channel, T), AcceptError> {
-    accept_proven(stream, me, select_key, |peer, key, secret| admit(&peer.hello, key, secret))
-}
-
-/// Like [`accept_handshake`], but passes the peer's complete `ProvenHello` to `admit`.
-pub fn accept_proven<T>(
-    stream: impl Into<Arc<TcpStream>>,
-    me: &LocalEndpoint<'_>,
-    select_key: impl FnOnce(&Open) -> Result<Option<Key>, Refusal>,
-    admit: impl FnOnce(&ProvenHello, Option<&Key>, &[u8; 32]) -> Result<T, Refusal>,
 ) -> Result<(Channel, T), AcceptError> {
     // The deadline is a placeholder, which `Handshake::new` replaces.
     let mut handshake = Handshake::new(TimedStream::new(stream, clock::mono()));
@@ -417,16 +396,15 @@ impl Handshake {
     }
 
     fn send_hello(&mut self, me: &LocalEndpoint<'_>, key: Option<&Key>) -> Result<(), Error> {
-        self.secrets().own_addr = self.lines.source().local();
-        let hello = self.secrets().prove(&me.hello(key), me.identity);
-        let compact = me.role == Role::Manager;
-        let line = Message::Hello(ProvenHello { compact, blanks: compact, ..hello }).line();
+        let addr = self.lines.source().local().filter(|_| me.role == Role::Agent);
+        let proof = self.secrets().prove(me.identity);
+        let line = Message::Hello(Hello { addr, ..me.hello(key) }, proof).line();
         self.asked = clock::mono();
         self.send(&line)
     }
 
     /// Reads and verifies the peer's hello, which is its first encrypted line.
-    fn read_hello(&mut self, our_role: Role) -> Result<ProvenHello, Error> {
+    fn read_hello(&mut self, our_role: Role) -> Result<Hello, Error> {
         let line = self.read_line()?;
         self.heard = clock::mono();
         if let Ok(Message::Bye { text }) = Message::parse(&line) {
@@ -450,19 +428,16 @@ impl Handshake {
 
     /// Converts the completed handshake into a channel, setting the write timeout and raising the
     /// line length limit to that for authenticated peers.
-    fn into_channel(mut self, peer: ProvenHello, key: Option<Key>) -> Result<Channel, Error> {
+    fn into_channel(mut self, peer: Hello, key: Option<Key>) -> Result<Channel, Error> {
         let error_context = || "set up the connection".to_string();
         let stream = self.lines.source().try_clone_socket().context(error_context)?;
         stream.set_write_timeout(Some(WRITE_TIMEOUT)).context(error_context)?;
         self.lines.set_max(sealed_len(LINE_BYTES_MAX - 1));
         let Secrets { opener, sealer, session_secret, .. } =
             self.secrets.expect("the openings have been exchanged");
-        let is_agent = peer.hello.role == Role::Agent;
+        let is_agent = peer.role == Role::Agent;
         let compactor = (peer.compact && !is_agent).then(Box::default);
         Ok(Channel {
-            peer: peer.hello,
-            capabilities: peer.capabilities,
-            reported_addr: peer.addr,
             key,
             session_secret,
             hello_requested_at: self.asked,
@@ -481,6 +456,7 @@ impl Handshake {
                 compactor,
                 takes_blanks: peer.blanks,
             },
+            peer,
         })
     }
 }

@@ -221,8 +221,6 @@ pub enum Diagnosis<'a> {
     From(Status, Vec<&'a str>),
     /// Most locations see a problem, but not these.
     UpOnlyFrom(Vec<&'a str>),
-    /// The locations that see no problem are too old to run the whole check.
-    WeakerCheckPasses,
 }
 
 impl fmt::Display for Diagnosis<'_> {
@@ -237,7 +235,6 @@ impl fmt::Display for Diagnosis<'_> {
             Diagnosis::Everywhere(status) => write!(f, "{status} everywhere"),
             Diagnosis::From(status, names) => write!(f, "{status} from {}", list(names)),
             Diagnosis::UpOnlyFrom(names) => write!(f, "up only from {}", list(names)),
-            Diagnosis::WeakerCheckPasses => f.write_str("only a weaker check passes"),
         }
     }
 }

@@ -93,13 +93,7 @@ fn bad_peers_are_disconnected_and_the_reason_is_logged() {
         // Managers at the same address can still connect.
         drop(Peer::greet(addr, 2, 2));
     }
-    let hello = Hello {
-        role: Role::Agent,
-        id: manager(2).id,
-        name: "cellar".parse().unwrap(),
-        instance: Id(2),
-        at: Wall(0),
-    };
+    let hello = Hello::new(Role::Agent, manager(2).id, "cellar".parse().unwrap(), Id(2), Wall(0));
     let mut other = Peer::introduce_as(addr, None, &manager(2), &hello);
     assert!(other.closed());
     agent.stderr.line("only managers talk to it");
@@ -281,7 +275,7 @@ fn records_are_deleted_once_every_manager_has_them() {
     let held = status.epochs.iter().filter(|r| r.first <= r.last);
     assert_eq!(held.count(), 1);
     let mut newcomer = Peer::introduce(addr, 2, 3);
-    newcomer.hear(|m| matches!(m, Message::Hello(_)));
+    newcomer.hear(|m| matches!(m, Message::Hello(..)));
     newcomer.say(&Message::Resume(vec![(status.epochs.last().unwrap().epoch, 0).into()]));
     assert_eq!(parse(&newcomer.record()).seq, 1);
 }

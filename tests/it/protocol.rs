@@ -141,13 +141,13 @@ impl Play {
         let word = |key| value.get(key).and_then(Value::str).unwrap();
         let identity = manager(if word("name") == "main" { 3 } else { 5 });
         assert_eq!(identity.id.to_string(), word("id"), "line {}", self.at);
-        let hello = Hello {
-            role: Role::Manager,
-            id: identity.id,
-            name: word("name").parse().unwrap(),
-            instance: word("instance").parse().unwrap(),
-            at: Wall(value.get("at").and_then(Value::u64).unwrap()),
-        };
+        let hello = Hello::new(
+            Role::Manager,
+            identity.id,
+            word("name").parse().unwrap(),
+            word("instance").parse().unwrap(),
+            Wall(value.get("at").and_then(Value::u64).unwrap()),
+        );
         let peer = Peer::introduce_as(self.agent, None, &identity, &hello);
         self.connection = Some(Connection::new(peer));
     }

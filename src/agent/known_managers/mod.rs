@@ -538,13 +538,7 @@ mod tests {
     }
 
     fn hello(id: u64, instance: u64) -> Hello {
-        Hello {
-            role: Role::Manager,
-            id: Id(id),
-            name: format!("m{id}").parse().unwrap(),
-            instance: Id(instance),
-            at: Wall(0),
-        }
+        Hello::new(Role::Manager, Id(id), format!("m{id}").parse().unwrap(), Id(instance), Wall(0))
     }
 
     fn key(byte: u8, rights: Rights) -> Key {

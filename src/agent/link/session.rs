@@ -16,7 +16,9 @@ use crate::line::path::Contact;
 use crate::link::channel::{ChannelReader, LocalEndpoint};
 use crate::link::protocol::flow_control::SendWindow;
 use crate::link::protocol::handshake::Refusal;
-use crate::link::protocol::{self, Cursor, EpochRange, Fork, Hello, Message, Offer, Role, Status};
+use crate::link::protocol::{
+    self, Cursor, EpochRange, Fork, Hello, Message, Offer, Release, Role, Status,
+};
 use crate::model::key::{Key, Rights};
 use crate::model::{Epoch, Mono, Revision, TEXT_LEN_MAX};
 use crate::net::listen;
@@ -490,9 +492,8 @@ impl Agent {
             unresolved: self.recorder.unresolved(clock::mono()),
             stale: self.recorder.stale_targets(),
             up: Some(recorder::uptime_at(clock::mono())),
-            verifies: true,
             http: self.http_address.get().copied().map(listen::advertised_address),
-            version: Some(env!("CARGO_PKG_VERSION").to_string()),
+            version: Some(Release::current()),
         }
     }
 
@@ -605,13 +606,7 @@ mod tests {
     }
 
     fn hello() -> Hello {
-        Hello {
-            role: Role::Manager,
-            id: Id(1),
-            name: "main".parse().unwrap(),
-            instance: Id(2),
-            at: Wall(0),
-        }
+        Hello::new(Role::Manager, Id(1), "main".parse().unwrap(), Id(2), Wall(0))
     }
 
     /// An agent that has just started, and its session with a manager.

@@ -1,8 +1,7 @@
 //! Reads and writes the JSON for an HTTP check.
 //!
 //! In a fleet file, the check is written as the options of a preset (a built-in script). Agents
-//! receive it as an `http` object instead. This module also converts the preset to that object and,
-//! for older agents, the object to a script.
+//! receive it as an `http` object instead. This module also converts the preset to that object.
 
 mod json_keys;
 
@@ -16,11 +15,11 @@ use crate::base::secret::{
     Credentials, Environment, FreeText, HEADERS_MAX, HeaderTemplate, Secret, SecretHeader,
     Template, Written, is_plain_header,
 };
-use crate::base::units::{Host, HostPort, is_host, percent_encode, refuse_variable_in_host};
+use crate::base::units::{is_host, percent_encode, refuse_variable_in_host};
+use crate::model::CheckKind;
 use crate::model::http::{HttpCheck, HttpOptions, Redirects, StatusPattern, is_credential};
+use crate::model::script::TEXT_BYTES_MAX;
 use crate::model::script::preset::Preset;
-use crate::model::script::{PATTERNS_MAX, TEXT_BYTES_MAX};
-use crate::model::{CheckKind, Target};
 use json_keys::json_keys;
 
 const METHOD_BYTES_MAX: usize = 32;
@@ -275,52 +274,6 @@ pub(super) fn http_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
     }
 }
 
-/// Returns a copy of `target` that uses a script instead of an HTTP check, as earlier releases did.
-/// The script does not follow redirects. Returns `None` if the check can't be expressed as a
-/// script.
-pub(super) fn to_script_target(target: &Target) -> Option<Target> {
-    let CheckKind::Http(check) = &target.kind else { return None };
-    let expressible = HttpCheck {
-        server_name: check.server_name.clone(),
-        path: check.path.clone(),
-        status: check.status.clone(),
-        body: check.body.clone(),
-        redirects: check.redirects,
-        ..HttpCheck::default()
-    };
-    // A script has a limited number of patterns, and each accepted status needs two: one for
-    // HTTP/1.0 and one for HTTP/1.1. Check that they all fit.
-    let has_too_many_statuses = 2 * check.status.len() > PATTERNS_MAX;
-    if expressible != **check || check.redirects == Redirects::Any || has_too_many_statuses {
-        return None;
-    }
-
-    let preset = Preset {
-        path: Some(expressible.path),
-        status: expressible.status,
-        body: expressible.body,
-        ..Preset::new(if target.script.has_tls() { "https" } else { "http" })
-    };
-    let host = check.server_name.as_deref().map_or(target.address.host.clone(), Host::from);
-    let steps = preset.steps(&HostPort { host, port: target.address.port });
-
-    let mut target = target.clone();
-    let settings = Arc::make_mut(&mut target.settings);
-    settings.kind = CheckKind::Tcp;
-    settings.script.steps.extend(steps);
-    Some(target)
-}
-
-/// Returns a copy of `target` without [`HttpCheck::secrets`], which earlier releases don't know.
-/// Returns `None` if the path or the body has a secret, since those releases would reveal it.
-pub(super) fn without_secrets(target: &Target) -> Option<Target> {
-    let mut target = target.clone();
-    let CheckKind::Http(check) = &mut Arc::make_mut(&mut target.settings).kind else { return None };
-    let HttpCheck { secrets, headers, .. } = Arc::make_mut(check);
-    secrets.retain(|secret| headers.iter().all(|header| header.value != *secret));
-    secrets.is_empty().then_some(target)
-}
-
 fn request_body_key(keys: &mut Keys<'_, '_>, slot: &mut Option<Secret>) {
     // Treat the request body as a secret, because it often contains a login.
     let hides_secrets = keys.hides_secrets();
@@ -433,9 +386,9 @@ fn write_statuses(statuses: &[StatusPattern]) -> String {
 #[cfg(test)]
 mod tests {
     use crate::base::units::AddressFilter;
-    use crate::config::{Capabilities, agent_config_json, parse_agent_config, settings};
+    use crate::config::{agent_config_json, parse_agent_config, settings};
     use crate::fleet::{Fleet, KeyRule, parse_fleet};
-    use crate::model::{CheckKind, Target};
+    use crate::model::Target;
 
     const EVERY_OPTION: &str = r#"{ "preset": "https", "method": "PUT", "path": "/a", "headers": { "X-Key": "k ${TOKEN}", "X-Id": "literal-1" }, "request_body": "literal-2", "status": ["2xx", 401], "body": "a", "body_absent": "b", "json": { "a.b": [1,"é"], "c": null }, "json_tests": { "n": { "min": 1, "max": 2.5 }, "l": { "contains": {"a":1}, "not": [] } }, "redirects": "any", "user": "me", "password": "literal-3" }"#;
 
@@ -514,52 +467,6 @@ mod tests {
         ] {
             let problem = fleet(target).unwrap_err()[0].to_string();
             assert!(problem.contains("host name without environment variables"), "{problem}");
-        }
-    }
-
-    #[test]
-    fn agents_of_release_0_3_get_no_key_that_they_would_reject() {
-        let words = crate::base::json::parse(br#"["trusted-cert", "http"]"#).unwrap();
-        let capabilities: Capabilities = crate::base::json::Field::read(&words).unwrap();
-        for (options, is_sent) in [
-            (r#""headers": {"User-Agent": "a ${A}"}"#, true),
-            (r#""path": "/${A}""#, true),
-            (r#""path": "/${env:A}""#, false),
-            (r#""request_body": "${env:A}""#, false),
-            (r#""json_tests": {"a": {"exists": true}}"#, false),
-        ] {
-            let fleet = parse("", &format!(r#"{{"preset": "http", {options}}}"#)).unwrap();
-            let (adapted, limitations) = capabilities.adapt(&sent(&fleet, Some("x")).into());
-            assert_eq!((adapted.len() == 1, limitations.describe().is_none()), (is_sent, is_sent));
-            assert!(!agent_config_json(&adapted).contains("secrets"), "{options}");
-        }
-    }
-
-    #[test]
-    fn older_agents_get_a_script_if_it_can_express_the_check() {
-        for (options, is_expressible) in [
-            (r#""path": "/a", "status": 204, "body": "ok""#, true),
-            (r#""status": ["2xx", 401], "redirects": "none", "method": "GET""#, true),
-            (r#""status": [200, 201, 202, 203, 204, 205, 206, 207, 208]"#, false),
-            (r#""redirects": "any""#, false),
-            (r#""method": "HEAD""#, false),
-            (r#""headers": {"A": "b"}"#, false),
-            (r#""headers": {"A": "${UNSET}"}"#, false),
-            (r#""user": "me""#, false),
-            (r#""body_absent": "x""#, false),
-            (r#""json": {"a": 1}"#, false),
-        ] {
-            let script = format!(r#"{{"preset": "https", {options}}}"#);
-            let fleet = parse(r#""server_name": "shop","#, &script).unwrap();
-            let (adapted, limitations) =
-                Capabilities::of_older_agent(true).adapt(&sent(&fleet, None).into());
-            let is_exact = options.contains("none");
-            assert_eq!(limitations.describe().is_none(), is_exact, "{options}");
-            assert_eq!(adapted.len(), usize::from(is_expressible), "{options}");
-            if let [target] = &adapted[..] {
-                let expected = fleet.targets[0].exchange.expand(&target.address);
-                assert_eq!((&target.kind, &target.script), (&CheckKind::Tcp, &expected));
-            }
         }
     }
 

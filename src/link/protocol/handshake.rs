@@ -14,19 +14,16 @@
 //!
 //! This module does no I/O, and takes its random numbers as arguments.
 
-use std::net::IpAddr;
-
 use super::encryption::CipherState;
-use super::{Hello, Message, Open, ProvenHello, Role, VERSION};
+use super::{Hello, Message, Open, Proof, Role, VERSION};
 use crate::base::crypto::{
     constant_time_eq, hkdf_sha256, hmac_sha256, x25519_public, x25519_shared,
 };
 use crate::base::error::ErrorKind;
 use crate::base::json::{self, Value};
 use crate::base::keyword::words;
-use crate::config::Capabilities;
-use crate::model::Name;
 use crate::model::key::{Identity, Key, id_from_public_key};
+use crate::model::{Id, Name};
 
 /// The only reply that a peer with the wrong key receives.
 ///
@@ -128,7 +125,6 @@ impl Opening {
             session_secret: derive_key(&master_secret, "key", Side::Dialler),
             sealer: CipherState::new(derive_key(&master_secret, "lines", self.side)),
             opener: CipherState::new(derive_key(&master_secret, "lines", self.side.other())),
-            own_addr: None,
             opening: self,
             their_public: theirs.public,
             openings,
@@ -146,8 +142,6 @@ pub struct Secrets {
     /// A secret unique to this session. If a new agent joins the fleet in this session, the secret
     /// becomes that agent's permanent key.
     pub session_secret: [u8; 32],
-    /// The IP address at this end of the connection, which an agent reports in its hello.
-    pub own_addr: Option<IpAddr>,
     pub sealer: CipherState,
     pub opener: CipherState,
     opening: Opening,
@@ -157,15 +151,10 @@ pub struct Secrets {
 }
 
 impl Secrets {
-    /// Adds the proof that this side owns its ID to `hello`.
-    pub fn prove(&self, hello: &Hello, identity: &Identity) -> ProvenHello {
+    /// Returns the proof that this side owns its ID.
+    pub fn prove(&self, identity: &Identity) -> Proof {
         let shared = identity.shared_secret(&self.their_public);
-        ProvenHello {
-            hello: hello.clone(),
-            capabilities: (hello.role == Role::Agent).then(Capabilities::default),
-            addr: if hello.role == Role::Agent { self.own_addr } else { None },
-            compact: false,
-            blanks: false,
+        Proof {
             public: identity.public(),
             // `shared` is `None` only if the peer's public key is invalid. `Opening::agree` has
             // already rejected such a key, so the default is never used.
@@ -174,18 +163,17 @@ impl Secrets {
     }
 
     /// Parses the peer's decrypted hello, and verifies its ID, role and name.
-    pub fn verify_hello(&self, line: &[u8], our_role: Role) -> Result<ProvenHello, Refusal> {
-        let theirs = match Message::parse(line) {
-            Ok(Message::Hello(theirs)) => theirs,
+    pub fn verify_hello(&self, line: &[u8], our_role: Role) -> Result<Hello, Refusal> {
+        let (hello, proof) = match Message::parse(line) {
+            Ok(Message::Hello(hello, proof)) => (hello, proof),
             Ok(Message::Bye { text }) => return Err(Refusal::from_peer(&text)),
             Ok(_) => return Err(Refusal::without_reply("expected a hello, got another message")),
             Err(text) => return Err(Refusal::without_reply(format!("expected a hello: {text}"))),
         };
-        if !self.proves_id(&theirs) {
-            let id = theirs.hello.id;
+        let id = hello.id;
+        if !self.proves_id(id, &proof) {
             return Err(Refusal::with_reply(format!("the id {id} is not its own")));
         }
-        let hello = &theirs.hello;
         if hello.role == our_role {
             let (this_side, expected_peers) = match our_role {
                 Role::Agent => ("an agent", "managers"),
@@ -201,17 +189,16 @@ impl Secrets {
             let text = format!("the key is not that of an agent named {name}");
             return Err(Refusal::with_reply(text));
         }
-        Ok(theirs)
+        Ok(hello)
     }
 
     /// Returns whether the peer holds the private key from which its claimed ID is derived.
-    fn proves_id(&self, theirs: &ProvenHello) -> bool {
+    fn proves_id(&self, id: Id, theirs: &Proof) -> bool {
         let Some(shared) = x25519_shared(&self.opening.secret, &theirs.public) else {
             return false;
         };
         let expected = self.proof(shared, self.opening.side.other());
-        id_from_public_key(&theirs.public) == theirs.hello.id
-            && constant_time_eq(&expected, &theirs.proof)
+        id_from_public_key(&theirs.public) == id && constant_time_eq(&expected, &theirs.proof)
     }
 
     /// Computes the value with which `side` proves that it holds the private key behind its ID. The
@@ -276,12 +263,12 @@ mod tests {
 
     use super::*;
     use crate::base::crypto::base64_encode;
+    use crate::model::Wall;
     use crate::model::key::Rights;
-    use crate::model::{Id, Name, Wall};
 
     impl Secrets {
         fn introduce(&self, hello: &Hello, identity: &Identity) -> String {
-            Message::Hello(self.prove(hello, identity)).line()
+            Message::Hello(hello.clone(), self.prove(identity)).line()
         }
     }
 
@@ -306,13 +293,13 @@ mod tests {
 
     fn party(role: Role, called: &str, secret: u8) -> Party {
         let identity = Identity::new([secret; 32]);
-        let hello = Hello {
+        let hello = Hello::new(
             role,
-            id: identity.id,
-            name: name(called),
-            instance: Id(0x9b1c_2d3e_4f50_6172 + u64::from(secret)),
-            at: Wall(1_763_820_000_000),
-        };
+            identity.id,
+            name(called),
+            Id(0x9b1c_2d3e_4f50_6172 + u64::from(secret)),
+            Wall(1_763_820_000_000),
+        );
         Party { identity, hello }
     }
 
@@ -398,12 +385,12 @@ mod tests {
         let hello = secrets_one.introduce(&one.hello, &one.identity);
         wire.seal(&mut secrets_one, &hello);
         let line = opened(&mut secrets_two, &next(&mut wire.to_dialled)?)?;
-        let met = secrets_two.verify_hello(&line, two.hello.role).map_err(text)?.hello;
+        let met = secrets_two.verify_hello(&line, two.hello.role).map_err(text)?;
         assert_eq!(met, one.hello);
         let hello = secrets_two.introduce(&two.hello, &two.identity);
         wire.seal(&mut secrets_two, &hello);
         let line = opened(&mut secrets_one, &next(&mut wire.to_dialler)?)?;
-        let met = secrets_one.verify_hello(&line, one.hello.role).map_err(text)?.hello;
+        let met = secrets_one.verify_hello(&line, one.hello.role).map_err(text)?;
         assert_eq!(met, two.hello);
         for (at, said) in SAID.iter().enumerate() {
             let from = if at < 2 { &mut secrets_one } else { &mut secrets_two };
@@ -684,7 +671,7 @@ mod tests {
         let ((one, two), (_, elsewhere)) = (secrets(2), secrets(3));
         let hello = one.introduce(&manager().hello, &manager().identity);
         let hello = hello.trim_end().as_bytes();
-        assert_eq!(two.verify_hello(hello, Role::Agent).unwrap().hello, manager().hello);
+        assert_eq!(two.verify_hello(hello, Role::Agent).unwrap(), manager().hello);
         let refusal = elsewhere.verify_hello(hello, Role::Agent).unwrap_err();
         assert!(refusal.text.ends_with("is not its own"), "{refusal:?}");
     }

@@ -10,24 +10,23 @@ pub mod encryption;
 pub mod flow_control;
 pub mod handshake;
 mod parse;
+mod release;
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-
-use std::net::SocketAddr;
 
 use crate::base::crypto::sha256;
 use crate::base::json::{self, has_key, has_value, object_fields, tagged_fields};
 use crate::base::keyword::words;
 use crate::base::text::truncate;
 use crate::base::units::HostPort;
-use crate::config::Capabilities;
 use crate::model::key::first_64_bits;
 use crate::model::line::{LineSettings, LineStatus};
 use crate::model::record::{SEQ_MAX, UP_MS_MAX, US_MAX};
 use crate::model::{
     ContentHash, Epoch, FailureKind, Id, KeyId, Name, PathState, Revision, TEXT_LEN_MAX, Wall,
 };
+pub use release::Release;
 
 /// The protocol version, which must be the same on both sides.
 pub const VERSION: u64 = 1;
@@ -93,31 +92,54 @@ pub struct Hello {
     pub instance: Id,
     /// The sender's wall-clock time.
     pub at: Wall,
-}
-
-object_fields!(Hello: role, id, name, instance, at);
-object_fields!(Revision: owner, owner_name, counter <= COUNTER_MAX, hash);
-
-/// A [`Hello`] together with proof that the sender owns its ID.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ProvenHello {
-    pub hello: Hello,
-    /// The agent's capabilities. Managers and older agents do not send this field.
+    /// The sender's release, or `None` if that is 0.12.0 or earlier.
+    pub release: Option<Release>,
     pub capabilities: Option<Capabilities>,
-    /// The local IP address of the agent's end of the connection, which lets the manager detect
-    /// NAT. Managers and older agents do not send this field.
+    /// The local IP address of an agent's end of the connection, which lets the manager detect NAT.
     pub addr: Option<IpAddr>,
     /// Whether the sender is a manager that reads the [`compact`] form.
     pub compact: bool,
     /// Whether the sender is a manager that takes a blank line as a keepalive, and answers with one.
     pub blanks: bool,
+}
+
+object_fields!(Hello: role, id, name, instance, at, release, capabilities, addr, compact or false,
+    blanks or false);
+object_fields!(Revision: owner, owner_name, counter <= COUNTER_MAX, hash);
+
+impl Hello {
+    /// Returns the hello of a program of this release.
+    pub fn new(role: Role, id: Id, name: Name, instance: Id, at: Wall) -> Hello {
+        let is_manager = role == Role::Manager;
+        Hello {
+            role,
+            id,
+            name,
+            instance,
+            at,
+            release: Some(Release::current()),
+            capabilities: (!is_manager).then_some(Capabilities),
+            addr: None,
+            compact: is_manager,
+            blanks: is_manager,
+        }
+    }
+}
+
+/// A fixed list of features in an agent's hello, without which managers up to 0.12.0 withhold most
+/// kinds of target. Later managers go by the agent's release.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Capabilities;
+
+/// The proof that the sender of a [`Hello`] owns its ID.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Proof {
     /// The sender's long-term X25519 public key, from which its ID is derived.
     pub public: [u8; 32],
     pub proof: [u8; 32],
 }
 
-object_fields!(ProvenHello: hello as inline, capabilities, addr, compact or false, blanks or false,
-    public, proof);
+object_fields!(Proof: public, proof);
 
 /// The sequence numbers of the records that an agent still stores for one of its epochs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -196,12 +218,8 @@ pub struct Status {
     pub stale: Vec<Name>,
     /// The host's uptime. Older agents do not send it.
     pub up: Option<HostUptime>,
-    /// Whether the agent can run checks that require a trusted certificate (`"cert": "trusted"`).
-    /// This field is only used if one of the peers is too old to support
-    /// [`ProvenHello::capabilities`].
-    pub verifies: bool,
-    /// The agent's program version, or `None` for versions before 0.2.0.
-    pub version: Option<String>,
+    /// The agent's release, for managers and from agents whose hello has none. It is `None` before 0.2.0.
+    pub version: Option<Release>,
     /// The address of the agent's `--http` server, if any, to which jobs send their heartbeat
     /// check-ins.
     pub http: Option<SocketAddr>,
@@ -209,7 +227,7 @@ pub struct Status {
 
 object_fields!(Status: epochs <= EPOCHS_MAX, more or false, forks <= EPOCHS_MAX or Vec::new(), compare, revision,
     trouble <= TEXT_LEN_MAX, offline, path, line, unresolved <= SEQ_MAX or 0,
-    stale <= STALE_TARGETS_MAX or Vec::<Name>::new(), verifies or false, version <= TEXT_LEN_MAX, http; up);
+    stale <= STALE_TARGETS_MAX or Vec::<Name>::new(), version, http; up);
 
 /// The uptime of an agent's host.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -278,7 +296,7 @@ impl Offer {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Message {
     Open(Open),
-    Hello(ProvenHello),
+    Hello(Hello, Proof),
     /// A periodic keepalive. An agent includes its status.
     Beat {
         at: Wall,
@@ -335,7 +353,7 @@ pub enum Message {
 
 tagged_fields!(Message by "msg":
     "open" => Open(open as inline),
-    "hello" => Hello(hello as inline),
+    "hello" => Hello(hello as inline, proof as inline),
     "beat" if has_key("slow_us") => SlowLimits { at, us as "slow_us" <= SLOW_LIMITS_MAX },
     "beat" if has_value("line_settings") => LineSettings { at, settings as "line_settings" },
     "beat" => Beat { at, status as inline },

@@ -13,21 +13,9 @@ pub fn revision() -> Revision {
 
 fn every_message() -> Vec<Message> {
     let hello = |role| {
-        Message::Hello(ProvenHello {
-            addr: Some([192, 168, 1, 6].into()),
-            capabilities: Some(Capabilities::default()),
-            compact: role == Role::Manager,
-            blanks: role == Role::Manager,
-            hello: Hello {
-                role,
-                id: Id(1),
-                name: "attic".parse().unwrap(),
-                instance: Id(2),
-                at: Wall(3),
-            },
-            public: [4; 32],
-            proof: [5; 32],
-        })
+        let hello = Hello::new(role, Id(1), "attic".parse().unwrap(), Id(2), Wall(3));
+        let addr = Some([192, 168, 1, 6].into());
+        Message::Hello(Hello { addr, ..hello }, Proof { public: [4; 32], proof: [5; 32] })
     };
     let open = |agent: Option<&str>| {
         Message::Open(Open {
@@ -50,7 +38,6 @@ fn every_message() -> Vec<Message> {
         unresolved: 12,
         stale: vec!["web".parse().unwrap()],
         up: Some(HostUptime { boot: "b".into(), up_ms: 4 }),
-        verifies: true,
         version: None,
         http: None,
     };
@@ -155,7 +142,6 @@ fn the_largest_lists_fit_a_line() {
         unresolved: u64::MAX,
         stale: vec!["x".repeat(crate::model::NAME_LEN_MAX).parse().unwrap(); STALE_TARGETS_MAX],
         up: Some(HostUptime { boot: "x".repeat(1000), up_ms: u64::MAX }),
-        verifies: true,
         version: None,
         http: None,
     };

@@ -131,7 +131,7 @@ impl Board {
             since,
             due,
             fine_at: row.usable_at.into_iter().chain(unmuted_at).fold(row.started_at, Wall::max),
-            is_explained: agent.explains(cause, &row.target.name),
+            is_explained: agent.explains(cause),
             is_ungrouped_at_silenced_site: agent.muted == Some(Cause::Silence)
                 && self.rows.name_and_group(target).1.is_none(),
         }

@@ -73,8 +73,5 @@ fn restricted_link(board: &Board, agent: AgentNo, selection: &Selection) -> Opti
     let listed = restricted.stale.len() as u64;
     restricted.unresolved = (listed + unlisted).min(with_host_name.count() as u64);
 
-    if let Some(limitations) = &mut restricted.limitations {
-        *limitations = limitations.only_of(|target| selection.has_target(target)).into();
-    }
     Some(restricted)
 }

@@ -49,7 +49,7 @@ fn handle_connection(
     // joining with an invitation.
     let agent_name = OnceCell::new();
     let link = OnceCell::new();
-    let handshake = channel::accept_proven(
+    let handshake = channel::accept_handshake(
         stream,
         &core.me(),
         |open| {
@@ -66,9 +66,9 @@ fn handle_connection(
         },
         |remote, key, session_secret| {
             if let Some(link) = link.get() {
-                return link.check_instance(&remote.hello);
+                return link.check_instance(remote);
             }
-            redeem_invitation(core, &remote.hello.name, key, *session_secret)
+            redeem_invitation(core, &remote.name, key, *session_secret)
                 .map_err(|error| Refusal::with_reply(error.to_string()))
         },
     );

@@ -159,9 +159,6 @@ impl Core {
     fn describe_agent_url(&self, name: &Name, path: &str, agent: &Name) -> String {
         let state = self.link_named(agent).map(|link| link.shown()).unwrap_or_default();
         match state.http.map(listen::advertised_address) {
-            _ if state.limitations.is_some_and(|limitations| limitations.withholds(name)) => {
-                format!("{name} has no URL yet: upgrade agent {agent}, and give it {SHARED_HTTP}")
-            }
             Some(address) => format!("{name}: end the job with {CURL} http://{address}{path}/$?"),
             None if state.connected => format!(
                 "{name} has no URL yet: restart agent {agent} with {SHARED_HTTP}, or run sudo tcpmon-agent up --share there"

@@ -278,10 +278,6 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
         };
         return Some(Cell::with_text(StateClass::Unreachable, text));
     }
-    let limitations = agent.link.as_ref().and_then(|link| link.limitations.as_ref());
-    if limitations.is_some_and(|limitations| limitations.withholds(target.name)) {
-        return Some(Cell::with_text(StateClass::Unreachable, "needs upgrade"));
-    }
 
     let kind = &target.address.kind;
     let reason = row.why.map(|why| Reason::new(kind, why, &row.text).label());
@@ -416,8 +412,8 @@ pub fn describe_missing_agents(
         .or_else(|| target.is_excused.then(|| format!("{INTERNET_OR_LAN_DOWN} a moment ago")))
 }
 
-/// Describes the first agent that can't check `target` as configured, because it is too old, has
-/// rejected its configuration, or can't resolve the target's name.
+/// Describes the first agent that can't check `target` as configured, because it has
+/// rejected its configuration or can't resolve the target's name.
 fn caveat(target: &TargetStatus<'_>, agents: &[impl Borrow<AgentStatus>]) -> Option<String> {
     agents.iter().map(Borrow::borrow).find_map(|agent: &AgentStatus| {
         let link = agent.link.as_ref()?;
@@ -425,8 +421,9 @@ fn caveat(target: &TargetStatus<'_>, agents: &[impl Borrow<AgentStatus>]) -> Opt
         if link.rejected.is_some() && row.at.is_none() {
             return Some(format!("{} rejected its configuration", agent.name));
         }
-        let caveat = link.caveat_for(target.name)?;
-        Some(format!("{} {caveat}", agent.name))
+        (link.connected && link.stale.contains(target.name)).then(|| {
+            format!("{} cannot resolve the name, and probes its last known address", agent.name)
+        })
     })
 }
 
@@ -504,18 +501,10 @@ fn diagnose<'s>(
         return None;
     }
 
-    let is_weaker = |name: &&str| {
-        let mut agents = agents.iter().map(Borrow::<AgentStatus>::borrow);
-        let agent = agents.find(|agent| agent.name.as_str() == *name);
-        let limitations = agent.and_then(|agent| agent.link.as_ref()?.limitations.as_ref());
-        limitations.is_some_and(|limitations| limitations.weakens(target.name))
-    };
     Some(if failing.len() == target.rows.len() {
         Diagnosis::Everywhere(status)
     } else if healthy.is_empty() {
         Diagnosis::From(status, site_titles(failing, agents))
-    } else if healthy.iter().all(is_weaker) && !failing.iter().any(is_weaker) {
-        Diagnosis::WeakerCheckPasses
     } else if status == Status::Down && failing.len() > healthy.len() {
         Diagnosis::UpOnlyFrom(site_titles(healthy, agents))
     } else {
@@ -525,17 +514,14 @@ fn diagnose<'s>(
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
     use std::time::Duration;
 
     use super::*;
-    use crate::config::Capabilities;
     use crate::manager::board::{Board, LinkState};
     use crate::manager::silences::Muted;
     use crate::model::record::{Body, Record};
     use crate::model::{
-        CheckKind, Epoch, Failure, FailureKind, MonitoredTarget, Phases, ProbeSettings, Sample,
-        Target,
+        Epoch, Failure, FailureKind, MonitoredTarget, Phases, ProbeSettings, Sample, Target,
     };
 
     const NOW: Wall = Wall(1_795_550_462_000);
@@ -558,14 +544,8 @@ mod tests {
         for (at, name) in places.split(' ').enumerate() {
             let agent = names[at].parse().unwrap();
             let connected = !name.ends_with('-');
-            let mut link =
+            let link =
                 LinkState { connected, since: NOW.before(terms.interval), ..LinkState::default() };
-            if name == "old" {
-                let mut website = target(0);
-                Arc::make_mut(&mut website.settings).kind = CheckKind::Http(Arc::default());
-                let (_, limitations) = Capabilities::of_older_agent(true).adapt(&[website].into());
-                link.limitations = Some(Arc::new(limitations));
-            }
             board.set_link(&agent, link, NOW);
             for seq in 1..=500u64 {
                 let no = seq as usize % targets.len();
@@ -613,12 +593,6 @@ mod tests {
             .filter(|text| !text.is_empty())
             .chain(wrong.rows.iter().map(line))
             .collect()
-    }
-
-    #[test]
-    fn the_network_is_not_blamed_if_only_an_older_agent_succeeds() {
-        assert_eq!(seen("a old", &["x+"])[1], "t00: refused, 7ms: only a weaker check passes");
-        assert_eq!(seen("a b old", &["x++"])[1], "t00: refused, 7ms, 7ms: down from a");
     }
 
     #[test]

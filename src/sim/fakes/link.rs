@@ -6,7 +6,6 @@ use std::sync::Arc;
 use super::intake::Intake;
 use super::{Link, lock, next_keepalive};
 use crate::base::error::{Error, Result};
-use crate::config::Capabilities;
 use crate::link::protocol::Hello;
 use crate::manager::board::Origin;
 use crate::model::Mono;
@@ -26,7 +25,6 @@ impl SimLink {
     /// Starts a session with an agent that has sent `hello`.
     pub fn begin(link: &Arc<Link>, hello: &Hello) -> Result<SimLink> {
         link.begin_session(hello, None, [link.manager.now(); 2], None)?;
-        lock(&link.inner).listed_capabilities = Some(Capabilities::default());
         Ok(SimLink {
             link: Arc::clone(link),
             intake: Intake::new(link),

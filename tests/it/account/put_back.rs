@@ -40,9 +40,9 @@ fn stand_in(site: &Site, manager: std::net::SocketAddr) {
     let identity = fs::read_to_string(site.path("alpha/id")).unwrap();
     let identity: Identity = identity.trim_end().parse().unwrap();
     let name = "alpha".parse().unwrap();
-    let hello = Hello { role: Role::Agent, id: identity.id, name, instance: Id(1), at: Wall(0) };
+    let hello = Hello::new(Role::Agent, identity.id, name, Id(1), Wall(0));
     let mut peer = Peer::introduce_as(manager, Some(key), &identity, &hello);
-    peer.hear(|m| matches!(m, Message::Hello(_)));
+    peer.hear(|m| matches!(m, Message::Hello(..)));
     let epochs = vec![EpochRange { epoch, first: 1, last }];
     let status = Some(Status { epochs, ..Status::default() });
     peer.say(&Message::Beat { at: Wall(0), status });

@@ -32,13 +32,13 @@ impl Peer {
     /// Connects and sends `hello` as process `instance` of the manager with the given number.
     pub fn introduce(addr: SocketAddr, number: u8, instance: u64) -> Peer {
         let identity = manager(number);
-        let hello = Hello {
-            role: Role::Manager,
-            id: identity.id,
-            name: format!("m{number}").parse().unwrap(),
-            instance: Id(instance),
-            at: Wall(0),
-        };
+        let hello = Hello::new(
+            Role::Manager,
+            identity.id,
+            format!("m{number}").parse().unwrap(),
+            Id(instance),
+            Wall(0),
+        );
         Peer::introduce_as(addr, None, &identity, &hello)
     }
 
@@ -57,7 +57,9 @@ impl Peer {
         let line = peer.line().expect("the other side closed the connection");
         let theirs = read_opening(line.as_bytes()).expect("an opening");
         let secrets = opening.agree(&theirs, line.as_bytes()).expect("secrets");
-        let line = Message::Hello(secrets.prove(hello, identity)).line();
+        // Tests read the plain form of records.
+        let hello = Hello { compact: false, blanks: false, ..hello.clone() };
+        let line = Message::Hello(hello, secrets.prove(identity)).line();
         peer.secrets = Some(secrets);
         peer.send(line.as_bytes());
         peer
@@ -66,7 +68,7 @@ impl Peer {
     /// Connects, sends `hello`, and requests all records from the start.
     pub fn greet(addr: SocketAddr, number: u8, instance: u64) -> Peer {
         let mut peer = Peer::introduce(addr, number, instance);
-        peer.hear(|m| matches!(m, Message::Hello(_)));
+        peer.hear(|m| matches!(m, Message::Hello(..)));
         let beat = peer.hear(|m| matches!(m, Message::Beat { .. }));
         let Message::Beat { status, .. } = beat else {
             unreachable!("a beat was heard");

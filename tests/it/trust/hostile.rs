@@ -169,15 +169,10 @@ pub fn key_of(site: &Site, file: &str) -> Key {
 /// number of steps.
 fn play(at: SocketAddr, key: Key, run: u64, trick: fn(u64, u64) -> String) -> u64 {
     let identity = manager(66);
-    let hello = Hello {
-        role: Role::Agent,
-        id: identity.id,
-        name: key.agent.clone().unwrap(),
-        instance: Id(1),
-        at: Wall(AT_MAX),
-    };
+    let hello =
+        Hello::new(Role::Agent, identity.id, key.agent.clone().unwrap(), Id(1), Wall(AT_MAX));
     let mut peer = Peer::introduce_as(at, Some(key), &identity, &hello);
-    peer.hear(|m| matches!(m, Message::Hello(_)));
+    peer.hear(|m| matches!(m, Message::Hello(..)));
     let status = Status { epochs: vec![range(run)], ..Status::default() };
     let status = Some(status);
     peer.say(&Message::Beat { at: Wall(AT), status });
@@ -323,16 +318,11 @@ fn a_hostile_manager_harms_neither_the_agent_nor_another_manager() {
     let _serving = site.serve(&[]);
     site.grows("attic", 5);
     let (key, identity) = (key_of(&site, "attic-mallory.key"), manager(66));
-    let hello = Hello {
-        role: Role::Manager,
-        id: identity.id,
-        name: "mallory".parse().unwrap(),
-        instance: Id(1),
-        at: Wall(AT_MAX),
-    };
+    let hello =
+        Hello::new(Role::Manager, identity.id, "mallory".parse().unwrap(), Id(1), Wall(AT_MAX));
     for (what, trick) in MANAGER_TRICKS.into_iter().take(long(MANAGER_TRICKS.len(), 2)) {
         let mut peer = Peer::introduce_as(at, Some(key.clone()), &identity, &hello);
-        peer.hear(|m| matches!(m, Message::Hello(_)));
+        peer.hear(|m| matches!(m, Message::Hello(..)));
         let began = Instant::now();
         let mut steps = 0;
         while peer.send(trick(steps).as_bytes()) && began.elapsed() < TRICK_FOR {

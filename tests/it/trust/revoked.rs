@@ -56,16 +56,10 @@ fn a_revoked_agent_that_does_not_obey_is_cut_and_nothing_more_is_stored() {
     let at = serving.listening();
     join(&site, "attic");
     let identity = manager(66);
-    let hello = Hello {
-        role: Role::Agent,
-        id: identity.id,
-        name: "attic".parse().unwrap(),
-        instance: Id(1),
-        at: Wall(0),
-    };
+    let hello = Hello::new(Role::Agent, identity.id, "attic".parse().unwrap(), Id(1), Wall(0));
     let key = key_of(&site, "attic/manager.key");
     let mut attic = Peer::introduce_as(at, Some(key), &identity, &hello);
-    attic.hear(|m| matches!(m, Message::Hello(_)));
+    attic.hear(|m| matches!(m, Message::Hello(..)));
     let range = EpochRange { epoch: epoch(0), first: 1, last: 40 };
     let status = Some(Status { epochs: vec![range], ..Status::default() });
     attic.say(&Message::Beat { at: Wall(0), status });

@@ -206,13 +206,7 @@ fn managers_without_keys_cannot_pose_as_each_other() {
     let mut agent = site.agent_with("attic", &LISTEN);
     let at = agent.listening();
     let main = Peer::greet(at, 1, 1);
-    let hello = Hello {
-        role: Role::Manager,
-        id: manager(1).id,
-        name: "m1".parse().unwrap(),
-        instance: Id(1),
-        at: Wall(0),
-    };
+    let hello = Hello::new(Role::Manager, manager(1).id, "m1".parse().unwrap(), Id(1), Wall(0));
     let mut thief = Peer::introduce_as(at, None, &manager(2), &hello);
     let answer = thief.line().unwrap();
     assert!(answer.contains("is not its own"), "{answer}");

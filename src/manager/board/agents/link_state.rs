@@ -1,13 +1,12 @@
 //! The state of the connection to an agent, and the problems that the agent reports.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::origin::Origin;
 use crate::base::text::{format_list, with_cause};
 use crate::base::units::pluralize;
-use crate::config::Limitations;
+use crate::link::protocol::Release;
 use crate::manager::board::stops::Stops;
 use crate::manager::gate::delays;
 use crate::model::line::LineStatus;
@@ -60,9 +59,6 @@ pub struct LinkState {
     pub pending: bool,
     /// The reason why the agent rejected its configuration, if it did.
     pub rejected: Option<String>,
-    /// The targets that the agent can't check as configured. `None` while the agent is
-    /// disconnected.
-    pub limitations: Option<Arc<Limitations>>,
     /// The error that the agent reports for its spool, or empty if there is none.
     pub spool_error: String,
     /// When the agent lost its network, as reported in its [`crate::link::protocol::Status`].
@@ -82,14 +78,14 @@ pub struct LinkState {
     /// addresses. The list may be truncated.
     pub stale: Vec<Name>,
     /// The agent's version, if it differs from the manager's.
-    pub version: Option<String>,
+    pub version: Option<Release>,
     /// The address of the agent's `--http` server, if any. Jobs send their heartbeat check-ins to
     /// this address.
     pub http: Option<SocketAddr>,
 }
 
 times!(LinkState: since, last_seen; connected, last_error, is_revoked, is_cloned, dials_name, id, origin,
-    clock_offset_ms, to_fetch, backlog_end, held, revision, pending, rejected, limitations, spool_error, offline,
+    clock_offset_ms, to_fetch, backlog_end, held, revision, pending, rejected, spool_error, offline,
     path, line, unstored, unresolved, stale, version, http);
 
 impl LinkState {
@@ -143,8 +139,6 @@ impl LinkState {
             problems.push((Problem::Rejected, with_cause(Problem::Rejected.describe(), cause)));
         }
         problems.extend(self.describe_unresolved().map(|text| (Problem::Unresolved, text)));
-        let limitations = self.limitations.as_deref().and_then(Limitations::describe);
-        problems.extend(limitations.map(|text| (Problem::Outdated, text)));
         if self.is_cloned {
             let remedy = "only one is monitored, so stop the copy, delete its data directory, and \
                           invite it under a new name";
@@ -165,14 +159,5 @@ impl LinkState {
             text.push_str(&format!("; still probing the last known addresses of {names}"));
         }
         Some(text)
-    }
-
-    /// Describes why the agent can't check `target` exactly as configured, or returns `None` if it
-    /// can. The text is worded to follow "agent NAME".
-    pub fn caveat_for(&self, target: &Name) -> Option<String> {
-        if self.connected && self.stale.contains(target) {
-            return Some("cannot resolve the name, and probes its last known address".to_string());
-        }
-        self.limitations.as_ref()?.describe_target(target)
     }
 }

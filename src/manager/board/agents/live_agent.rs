@@ -380,8 +380,8 @@ impl LiveAgent {
     }
 
     /// Returns whether the problem that was last announced for this agent, such as a disconnection,
-    /// already explains why the agent can't check `target`.
-    pub fn explains(&self, cause: Blindness, target: &Name) -> bool {
+    /// already explains why the agent can't check a target.
+    pub fn explains(&self, cause: Blindness) -> bool {
         let Some(announced) = self.announced.0 else { return false };
         let Some(link) = &self.link else { return false };
         if self.muted.is_some() {
@@ -397,12 +397,6 @@ impl LiveAgent {
             Condition::Trouble if !link.spool_error.is_empty() || link.unstored.is_some() => false,
             Condition::Trouble if link.rejected.is_some() => cause == Blindness::NoResults,
             Condition::Trouble if link.unresolved > 0 => cause == Blindness::NoNameServer,
-            // If the agent's version is too old to probe the target, the target is left out of its
-            // configuration. That problem has already been announced, and it explains the missing
-            // results.
-            Condition::Trouble => {
-                cause == Blindness::NoResults && link.caveat_for(target).is_some()
-            }
             _ => false,
         }
     }

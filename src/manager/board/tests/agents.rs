@@ -70,13 +70,11 @@ fn events_are_numbered_and_only_the_latest_are_kept() {
 }
 
 #[test]
-fn stale_addresses_cause_one_event_and_label_only_their_targets() {
+fn stale_addresses_cause_one_event() {
     let mut board = Board::default();
     board.watch(&[(name("attic"), vec![])]);
     let one = LinkState { unresolved: 1, stale: vec![name("shop")], ..linked(0) };
     let two = LinkState { unresolved: 2, stale: vec![name("mail"), name("shop")], ..linked(0) };
-    assert!(one.caveat_for(&name("shop")).unwrap().contains("last known address"));
-    assert_eq!(one.caveat_for(&name("mail")), None);
 
     board.set_link(&name("attic"), linked(0), at(0));
     let earlier = board.events_after(0).len();

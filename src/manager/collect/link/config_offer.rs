@@ -14,7 +14,7 @@ use super::{
     Contact, Inner, LEAVE_TIMEOUT, Link, NEVER, STACK_BYTES, lock, next_keepalive, only_reads,
 };
 use crate::base::memory;
-use crate::config::{self, Capabilities, Limitations};
+use crate::config;
 use crate::fleet::FleetAgent;
 use crate::link::protocol::{self, Message, Offer, Status};
 use crate::model::heartbeat::{KnownCheckIn, SecretHash};
@@ -29,28 +29,23 @@ const OFFER_AGAIN: Duration = Duration::from_secs(120);
 /// is cheaper, because the same packet then carries TCP's acknowledgement.
 const KEEPALIVE_SLACK: Duration = Duration::from_millis(500);
 
-/// The configuration that an agent should have, adapted to its capabilities.
+/// The configuration that an agent should have.
 pub(super) struct AgentConfig {
-    /// The targets that the fleet assigns to the agent.
-    assigned: Arc<[Target]>,
-    /// The assigned targets, rewritten to use only the features that the agent supports.
-    adapted: Arc<[Target]>,
+    targets: Arc<[Target]>,
     heartbeats: HashMap<Name, SecretHash>,
     pub(super) hash: ContentHash,
-    pub(super) limitations: Arc<Limitations>,
 }
 
 impl AgentConfig {
-    fn new(assigned: Arc<[Target]>, capabilities: &Capabilities) -> AgentConfig {
-        let (adapted, limitations) = capabilities.adapt(&assigned);
-        let text = config::agent_config_json(&adapted);
+    fn new(targets: Arc<[Target]>) -> AgentConfig {
+        let text = config::agent_config_json(&targets);
         let hash = protocol::content_hash(&text);
         memory::release(text.into_bytes());
-        let heartbeats = adapted
+        let heartbeats = targets
             .iter()
             .filter_map(|target| Some((target.name.clone(), target.kind.timing()?.secret_hash()?)))
             .collect();
-        AgentConfig { assigned, adapted, heartbeats, hash, limitations: Arc::new(limitations) }
+        AgentConfig { targets, heartbeats, hash }
     }
 }
 
@@ -61,14 +56,10 @@ impl Link {
         let reads_only = self.current_keys().is_some_and(|keys| only_reads(keys.first()));
         // Don't hold the lock while building the configuration, because hashing a large one is
         // slow.
-        let capabilities = lock(&self.inner).capabilities.clone();
-        let mut config = AgentConfig::new(targets.drain(..).collect(), &capabilities);
+        let config = AgentConfig::new(targets.drain(..).collect());
         memory::release(targets);
 
         let mut inner = lock(&self.inner);
-        if inner.capabilities != capabilities {
-            config = AgentConfig::new(config.assigned, &inner.capabilities);
-        }
         inner.reads_only = reads_only;
         inner.set_config(config);
         drop(inner);
@@ -216,7 +207,7 @@ impl Link {
             return Vec::new();
         }
 
-        let targets = Arc::clone(&config.adapted);
+        let targets = Arc::clone(&config.targets);
         let applied_counter = inner.applied.as_ref().map_or(0, |applied| applied.counter);
         let revision = Revision {
             owner: self.manager.identity.id,
@@ -299,18 +290,6 @@ impl Inner {
         self.applied.as_ref().is_none_or(|applied| applied.hash != config.hash)
     }
 
-    /// Records the agent's capabilities, and adapts its configuration if they have changed.
-    pub(super) fn set_capabilities(&mut self, capabilities: Capabilities) {
-        if self.capabilities == capabilities {
-            return;
-        }
-        self.capabilities = capabilities;
-        if let Some(config) = &self.wanted {
-            let assigned = Arc::clone(&config.assigned);
-            self.set_config(AgentConfig::new(assigned, &self.capabilities));
-        }
-    }
-
     /// Keeps the check-in in a record, if it has one. A change of outcome is saved promptly.
     pub(super) fn remember_check_in(&mut self, body: &Body) {
         let (Body::CheckIn { target, run, .. }, Some(config)) = (body, &self.wanted) else {
@@ -354,8 +333,8 @@ mod tests {
     }
 
     impl Fixture {
-        /// Connects an agent that has no targets yet and lists `capabilities` in its hello.
-        fn connect(capabilities: Option<Capabilities>, verifies: bool) -> Fixture {
+        /// Connects an agent that has no targets yet.
+        fn connect() -> Fixture {
             let data = Path::new("/manager");
             let fleet = data.join("fleet.json");
             files::ensure_dir(data).unwrap();
@@ -365,13 +344,12 @@ mod tests {
             let manager = SimManager::start(data, &name, &fleet, false, u64::MAX).unwrap();
 
             let name = "attic".parse().unwrap();
-            let hello = Hello { role: Role::Agent, id: Id(7), name, instance: Id(8), at: Wall(0) };
+            let hello = Hello::new(Role::Agent, Id(7), name, Id(8), Wall(0));
             let session = manager.begin(&hello.name, &hello).unwrap();
-            lock(&session.link.inner).listed_capabilities = capabilities;
 
             let mut fixture = Fixture { _manager: manager, session };
             let epochs = vec![EpochRange { epoch: Epoch(1), first: 1, last: 0 }];
-            let status = Some(Status { epochs, verifies, ..Status::default() });
+            let status = Some(Status { epochs, ..Status::default() });
             fixture.send(Message::Beat { at: Wall(0), status });
             let first = fixture.next_offer().unwrap();
             fixture.send(Message::Applied(first.revision));
@@ -405,7 +383,7 @@ mod tests {
     #[test]
     fn offers_in_flight_have_rising_counters() {
         let (_time, _disk) = (time::start(1), disk::start());
-        let mut fixture = Fixture::connect(None, true);
+        let mut fixture = Fixture::connect();
         let first = fixture.assign("nas").unwrap().revision;
         let second = fixture.assign("cam").unwrap().revision;
         fixture.session.link.leave();
@@ -421,7 +399,7 @@ mod tests {
     #[test]
     fn an_edit_that_is_undone_in_flight_is_undone_on_the_agent() {
         let (_time, _disk) = (time::start(1), disk::start());
-        let mut fixture = Fixture::connect(None, true);
+        let mut fixture = Fixture::connect();
         let original = fixture.assign("nas").unwrap().revision;
         fixture.send(Message::Applied(original.clone()));
         let edit = fixture.assign("cam").unwrap().revision;
@@ -440,7 +418,7 @@ mod tests {
         for (is_own, behind, is_repeated) in [(true, 0, true), (true, 1, false), (false, 0, false)]
         {
             let (_time, _disk) = (time::start(1), disk::start());
-            let mut fixture = Fixture::connect(None, true);
+            let mut fixture = Fixture::connect();
             let offered = fixture.assign("nas").unwrap().revision;
             let current = Some(Revision {
                 owner: if is_own { offered.owner } else { Id(9) },
@@ -457,23 +435,6 @@ mod tests {
             let counter = fixture.next_offer().map(|offer| offer.revision.counter);
             assert_eq!(counter, is_repeated.then_some(offered.counter + 1));
             assert_eq!(fixture.session.link.shown().rejected.is_none(), is_repeated);
-        }
-    }
-
-    #[test]
-    fn the_configuration_follows_the_hello_or_else_the_status() {
-        for (capabilities, verifies, is_downgraded) in [
-            (Some(Capabilities::default()), false, false),
-            (Some(Capabilities::of_older_agent(false)), true, true),
-            (None, true, false),
-            (None, false, true),
-        ] {
-            let (_time, _disk) = (time::start(1), disk::start());
-            let mut fixture = Fixture::connect(capabilities, verifies);
-            let offer = fixture.assign("web").unwrap();
-            assert_eq!(offer.text.contains("required"), is_downgraded, "{}", offer.text);
-            assert_eq!(offer.revision.hash, protocol::content_hash(&offer.text));
-            assert_eq!(fixture.session.link.shown().problems().next().is_some(), is_downgraded);
         }
     }
 }

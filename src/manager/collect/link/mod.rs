@@ -32,7 +32,6 @@ use intake::Intake;
 use crate::base::error::{Context, Error, Result};
 use crate::base::memory;
 use crate::base::units::Cidr;
-use crate::config::Capabilities;
 use crate::fleet::Contact;
 use crate::link::channel::{self, Channel, ChannelWriter};
 use crate::link::protocol::handshake::{self, Refusal};
@@ -71,12 +70,6 @@ struct Inner {
     shown: board::LinkState,
     /// The configuration that the agent should have. The link is idle until this is set.
     wanted: Option<AgentConfig>,
-    /// The capabilities that the agent was assumed to have when the configuration in `wanted` was
-    /// built.
-    capabilities: Capabilities,
-    /// The capabilities that the agent listed in its latest `hello` message. Older agents list
-    /// none.
-    listed_capabilities: Option<Capabilities>,
     /// The revision counter of the configuration that was last sent to the agent.
     offered_counter: u64,
     /// The revision of the configuration that the agent is currently using.
@@ -441,10 +434,8 @@ impl Link {
             channel.refuse(&error.to_string());
             return Err(error);
         }
-        self.with(|inner| {
-            inner.listed_capabilities = channel.capabilities.take();
-            inner.shown.origin = board::Origin::of(&channel.writer.stream, channel.reported_addr);
-        });
+        lock(&self.inner).shown.origin =
+            board::Origin::of(&channel.writer.stream, channel.peer.addr);
         // End the new session if `stop` was called before the session was registered.
         if self.is_stopped() {
             self.end_session("the fleet has changed");
@@ -586,7 +577,6 @@ impl Inner {
     /// Returns the state of the connection, for evaluation and display.
     fn link_state(&self) -> board::LinkState {
         let applied = self.applied.as_ref();
-        let config = self.wanted.as_ref().filter(|_| self.shown.connected);
         board::LinkState {
             id: self.state.id,
             is_cloned: self.state.is_cloned,
@@ -594,7 +584,6 @@ impl Inner {
             held: self.state.announced_count(),
             revision: applied.map(|applied| applied.counter.to_string()).unwrap_or_default(),
             pending: !self.reads_only && self.is_config_pending(),
-            limitations: config.map(|config| Arc::clone(&config.limitations)),
             ..self.shown.clone()
         }
     }

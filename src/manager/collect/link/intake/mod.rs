@@ -17,9 +17,8 @@ use super::{BACKLOG_SYNC_INTERVAL, Contact, Inner, Link, NEVER, SYNC_INTERVAL, l
 use crate::base::error::{Error, Result};
 use crate::base::text::truncate;
 use crate::base::units::{format_count, micros};
-use crate::config::Capabilities;
 use crate::link::channel::ChannelReader;
-use crate::link::protocol::{EpochRange, Message, Status};
+use crate::link::protocol::{EpochRange, Message, Release, Status};
 use crate::manager::store::clock_correction::Clocks;
 use crate::model::line::LineAddresses;
 use crate::model::record::{self, Record};
@@ -295,8 +294,7 @@ impl Intake {
     fn schedule_sync(&mut self) {
         let inner = lock(&self.link.inner);
         let now = clock::mono();
-        // Every release that lists its capabilities also probes its window.
-        if inner.listed_capabilities.is_some() && self.link.contact != Contact::BuiltIn {
+        if self.link.contact != Contact::BuiltIn {
             self.unsynced.end_batch(now);
         }
         let delay = if inner.shown.to_fetch > 0 {
@@ -452,13 +450,7 @@ impl Inner {
         self.shown.line = status.line.as_deref().copied();
         self.shown.unresolved = status.unresolved;
         self.shown.stale.clone_from(&status.stale);
-        let listed = self.listed_capabilities.clone();
-        self.set_capabilities(listed.unwrap_or(Capabilities::of_older_agent(status.verifies)));
-        // An agent that doesn't report its version is assumed to be 0.1. The version is shown only
-        // if it differs from the manager's.
-        let version = status.version.as_deref().unwrap_or("0.1");
-        self.shown.version =
-            if version == env!("CARGO_PKG_VERSION") { None } else { Some(version.to_string()) };
+        self.shown.version = status.version.filter(|version| *version != Release::current());
         is_first
     }
 }

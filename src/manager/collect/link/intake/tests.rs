@@ -39,13 +39,7 @@ fn manager_of(agents: &str, history_limit: u64) -> SimManager {
 }
 
 fn hello(name: &str, id: u64) -> Hello {
-    Hello {
-        role: Role::Agent,
-        id: Id(id),
-        name: name.parse().unwrap(),
-        instance: Id(8),
-        at: Wall(0),
-    }
+    Hello::new(Role::Agent, Id(id), name.parse().unwrap(), Id(8), Wall(0))
 }
 
 fn begin(manager: &SimManager, name: &str, id: u64) -> SimLink {
@@ -623,7 +617,6 @@ fn while_a_sync_takes_long_new_results_count_at_once_and_are_acknowledged_later(
     say(&mut session, &beat(vec![EpochRange { epoch, first: 1, last: 0 }], false)).unwrap();
     say(&mut session, &Message::Epoch(epoch)).unwrap();
     session.say();
-    lock(&session.link.inner).listed_capabilities = None;
     disk::with(|disk| disk.slow_down(Path::new(DATA), Duration::from_secs(2)));
     disk::took();
     let mut acknowledged = Vec::new();
@@ -702,17 +695,15 @@ fn resumed_session(manager: &SimManager, backlog: u64) -> SimLink {
 
 #[test]
 fn a_remote_history_is_synced_once_a_minute_unless_its_agent_would_stall() {
-    for (case, per_second, backlog, has_probes, expected) in [
-        ("quiet", 1, 0, true, [15, 60, 120]),
-        ("several windows a minute", 8, 0, true, [15, 60, 120]),
-        ("no window probes", 8, 0, false, [7, 14, 21]),
-        ("too fast for window probes", 13, 0, true, [5, 10, 15]),
-        ("a backlog", 1, 1000, true, [2, 4, 6]),
+    for (case, per_second, backlog, expected) in [
+        ("quiet", 1, 0, [15, 60, 120]),
+        ("several windows a minute", 8, 0, [15, 60, 120]),
+        ("too fast for window probes", 13, 0, [5, 10, 15]),
+        ("a backlog", 1, 1000, [2, 4, 6]),
     ] {
         let (_time, _disk) = (time::start(1), disk::start());
         let mut manager = manager(u64::MAX);
         let mut session = resumed_session(&manager, backlog);
-        lock(&session.link.inner).listed_capabilities = has_probes.then(Capabilities::default);
         let mut acknowledged_at = Vec::new();
         for second in 1..=120 {
             time::set_mono(Mono(second * 1_000_000));

@@ -15,7 +15,7 @@ use crate::base::json::Field;
 use crate::base::text::truncate;
 use crate::base::units::{AddressFilter, HostPort};
 use crate::config::schema::Entry;
-use crate::config::{Capabilities, agent_config_json, settings};
+use crate::config::{agent_config_json, settings};
 use crate::fleet::{FleetAgent, FleetGroup, FleetTarget};
 use crate::manager::board::BoardView;
 use crate::manager::command::export;
@@ -496,11 +496,6 @@ impl<'w> World<'w> {
                 4 => {
                     (link.connected, link.last_error) =
                         (false, format!("agent {} has the same id", agent_of((index + 1) % 3)))
-                }
-                6 => {
-                    let (_, limitations) =
-                        Capabilities::of_older_agent(false).adapt(&targets.clone().into());
-                    link.limitations = Some(limitations.into());
                 }
                 _ => {}
             }
