@@ -63,7 +63,7 @@ pub struct Joined {
 pub(super) fn load(dir: &Path) -> Result<Option<Joined>> {
     // A damaged file stays in place, so that the agent doesn't start as if it had never joined.
     let address = address_file(dir).read_with(|bytes| {
-        let address = encoding::single_value(bytes).parse();
+        let address = encoding::single_value(bytes)?.parse();
         address.map_err(|problem: String| format!("{problem}; join again"))
     })?;
     Ok(address.map(|manager| Joined { manager, key_file: dir.join(KEY_FILE) }))

@@ -254,7 +254,8 @@ pub(super) fn parse_with<T>(
     text: &[u8],
     read: impl FnOnce(&mut ParseContext<'_, '_>) -> T,
 ) -> Result<T, Vec<Problem>> {
-    let text = encoding::normalize_json(text);
+    let text =
+        encoding::decode_json(text).map_err(|text| vec![Problem { text, ..Problem::default() }])?;
     let mut problems = Problems { adviser, ..Problems::default() };
     match json::parse(&text) {
         Ok(value) => {
@@ -271,7 +272,7 @@ pub(super) fn parse_with<T>(
 
 /// Lists problems that were found after parsing, locating each one in `text` by its key path.
 pub fn locate_problems(text: &[u8], mut problems: Problems) -> Vec<Problem> {
-    let text = encoding::normalize_handwritten_json(text);
+    let text = encoding::decode_json(text).unwrap_or_default();
     if let Ok(root) = json::parse(&text) {
         for (offset, problem) in &mut problems.collected {
             *offset = find_by_path(root, &problem.path).at;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use crate::base::hint;
 use crate::base::secret::Environment;
-use crate::base::text::{encoding, format_list};
+use crate::base::text::format_list;
 use crate::base::time_zone::Zone;
 use crate::config::parse_context::locate_problems;
 use crate::config::schema::{Entry, Keys, members_of};
@@ -149,8 +149,7 @@ impl Entry for Fleet {
 /// Returns the problems found in individual settings and in the targets' names. If there are none,
 /// returns any other problems that involve several entries.
 pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
-    let mut fleet =
-        parse_with_advice(&encoding::normalize_handwritten_json(text), spellings::read_fleet)?;
+    let mut fleet = parse_with_advice(text, spellings::read_fleet)?;
     fleet.derive_targets();
     fleet.imply_built_in_agent();
     let problems = validate::validate(&fleet, rule);

@@ -209,8 +209,7 @@ impl FromStr for Key {
 ///
 /// The keys must all be master keys, or all belong to the same agent.
 pub fn parse_file(bytes: &[u8]) -> Result<Vec<Key>, String> {
-    let bytes = encoding::normalize(bytes);
-    let text = std::str::from_utf8(&bytes).map_err(|_| "not text".to_string())?;
+    let text = encoding::decode(bytes)?;
     let mut keys: Vec<Key> = Vec::new();
     let lines = (1..).zip(text.lines().map(str::trim_end));
     for (line_number, line) in lines.filter(|(_, line)| !line.is_empty()) {
@@ -329,7 +328,7 @@ mod tests {
             assert!(error.starts_with(expected), "{text:?}: {error}");
             assert!(!error.contains("hunter2") && !error.contains("BwcH"), "{error}");
         }
-        assert_eq!(parse_file(b"\xff").unwrap_err(), "not text");
+        assert!(parse_file(b"\n\xff").unwrap_err().starts_with("line 2: not UTF-8 text"));
         assert!(parse_file(b"\n\n").unwrap().is_empty());
         let two = parse_file(format!("{good}\r\n\n{other}").as_bytes()).unwrap();
         assert_eq!(two.len(), 2);

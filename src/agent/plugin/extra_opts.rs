@@ -64,7 +64,8 @@ fn read_options(location: &str, plugin: &str) -> Result<Vec<Word>, String> {
 
     let bytes = files::read_bounded(Path::new(file), FILE_BYTES_MAX);
     let bytes = bytes.map_err(|error| error.to_string())?;
-    options(&String::from_utf8_lossy(&encoding::normalize(&bytes)), section)
+    encoding::decode(&bytes)
+        .and_then(|text| options(&text, section))
         .map_err(|error| format!("{file}: {error}"))
 }
 

@@ -1,119 +1,101 @@
-//! Normalizes text files that other programs have saved.
+//! Decodes the text files that users write.
 //!
-//! Handles byte order marks, UTF-16 (which PowerShell's `>` writes), CR and CRLF line endings, and
-//! the curly quotes and non-breaking spaces that editors put into JSON. Lines and columns are
-//! preserved, so a position in the result is also a position in the original file.
+//! A file is UTF-8, unless its byte order mark says UTF-16, which PowerShell's `>` writes. Lines and
+//! columns are preserved, so a position in the result is also a position in the original file.
 
 use std::borrow::Cow;
 
 use super::QUOTES;
 
-/// Converts text to UTF-8 with LF line endings and no byte order mark.
+/// Returns the text of a file, with LF line endings and without a byte order mark.
 ///
-/// Invalid UTF-8 is passed through, so that the caller's parser can report its position.
-pub fn normalize(bytes: &[u8]) -> Cow<'_, [u8]> {
-    // If there is no byte order mark, detect UTF-16 by the zero byte in each ASCII character.
-    let text = match bytes {
-        [0xef, 0xbb, 0xbf, rest @ ..] => Cow::Borrowed(rest),
+/// # Errors
+///
+/// Names the line of the first invalid or zero byte. Zero bytes usually mean UTF-16 without a mark.
+pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
+    let mut text = match bytes {
         [0xff, 0xfe, rest @ ..] => decode_utf16(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => decode_utf16(rest, u16::from_be_bytes),
-        [(1..), 0, (1..), 0, ..] => decode_utf16(bytes, u16::from_le_bytes),
-        [0, (1..), 0, (1..), ..] => decode_utf16(bytes, u16::from_be_bytes),
-        _ => Cow::Borrowed(bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => decode_utf8(rest),
     };
-    if !text.contains(&b'\r') {
-        return text;
+    if text.contains('\r') {
+        text = text.replace("\r\n", "\n").replace('\r', "\n").into();
     }
-    let mut out = Vec::with_capacity(text.len());
-    for (index, &byte) in text.iter().enumerate() {
-        if byte != b'\r' {
-            out.push(byte);
-        } else if text.get(index + 1) != Some(&b'\n') {
-            out.push(b'\n');
-        }
-    }
-    Cow::Owned(out)
+    let Some(zero) = text.find('\0') else { return Ok(text) };
+    let line = text[..zero].split('\n').count();
+    Err(format!("line {line}: not UTF-8 text: save the file as UTF-8"))
 }
 
-/// Converts UTF-16 to UTF-8. `from_bytes` determines the byte order.
-fn decode_utf16(bytes: &[u8], from_bytes: fn([u8; 2]) -> u16) -> Cow<'static, [u8]> {
-    let units = bytes.chunks_exact(2).map(|pair| from_bytes([pair[0], pair[1]]));
-    Cow::Owned(String::from_utf16_lossy(&units.collect::<Vec<_>>()).into_bytes())
+/// Decodes UTF-8. The first invalid byte becomes a zero, which ends the text.
+fn decode_utf8(bytes: &[u8]) -> Cow<'_, str> {
+    match std::str::from_utf8(bytes) {
+        Ok(text) => text.into(),
+        Err(error) => String::from_utf8_lossy(&bytes[..error.valid_up_to()]) + "\0",
+    }
 }
 
-/// Like [`normalize`], but also repairs JSON that was edited in a word processor.
+/// Decodes UTF-16 in the byte order of `from_bytes`. Anything invalid becomes a zero.
+fn decode_utf16(bytes: &[u8], from_bytes: fn([u8; 2]) -> u16) -> Cow<'static, str> {
+    let units = bytes.chunks(2).map(|pair| pair.try_into().map_or(0, from_bytes));
+    char::decode_utf16(units).map(Result::unwrap_or_default).collect()
+}
+
+/// Like [`decode`], but also repairs JSON that was written by hand or in a word processor.
 ///
-/// Curly quotes that delimit a string become straight quotes, and Unicode spaces between tokens
-/// become ASCII spaces. The contents of strings are unchanged.
-pub fn normalize_json(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let normalized = normalize(bytes);
-    let Some(text) = std::str::from_utf8(&normalized).ok().filter(|text| !text.is_ascii()) else {
-        return normalized;
-    };
-    let mut out = String::with_capacity(text.len());
+/// Curly quotes that delimit a string become straight quotes. Unicode spaces between tokens, and the
+/// comma after the last item of a list or an object, become ASCII spaces.
+pub fn decode_json(bytes: &[u8]) -> Result<Cow<'_, [u8]>, String> {
+    let text = decode(bytes)?;
+    // The repaired form of `text[..copied]`. A large file that needs no repair is not copied.
+    let mut repaired = String::new();
+    let mut copied = 0;
     // The quote character that opened the current string, or `None` outside a string.
     let mut opening_quote = None;
     let mut is_escaped = false;
-    for char in text.chars() {
+    let mut follows_value = false;
+    for (index, char) in text.char_indices() {
+        let end = index + char.len_utf8();
+        let mut replacement = char;
         // Curly quotes are ordinary text inside a string that began with a straight quote.
-        let is_quote = char == '"' || (opening_quote != Some('"') && "“”„‟″".contains(char));
+        let is_curly = opening_quote != Some('"') && matches!(char, '“' | '”' | '„' | '‟' | '″');
         if is_escaped {
             is_escaped = false;
-            out.push(char);
-        } else if is_quote {
-            opening_quote = if opening_quote.is_some() { None } else { Some(char) };
-            out.push('"');
+        } else if char == '"' || is_curly {
+            opening_quote = opening_quote.xor(Some(char));
+            follows_value = true;
+            replacement = '"';
         } else if opening_quote.is_some() {
             is_escaped = char == '\\';
-            out.push(char);
-        } else if char == '\u{200b}' || (char.is_whitespace() && !char.is_ascii()) {
-            // U+200B is the zero-width space, which Unicode does not classify as whitespace.
-            out.push(' ');
-        } else {
-            out.push(char);
+        } else if !is_space(char) {
+            let is_last = || text[end..].trim_start_matches(is_space).starts_with([']', '}']);
+            if char == ',' && follows_value && is_last() {
+                replacement = ' ';
+            }
+            follows_value = !matches!(char, '[' | '{' | ',' | ':');
+        } else if !char.is_ascii() {
+            replacement = ' ';
+        }
+        if replacement != char {
+            repaired.push_str(&text[copied..index]);
+            repaired.push(replacement);
+            copied = end;
         }
     }
-    Cow::Owned(out.into_bytes())
+    Ok(match text {
+        Cow::Borrowed(text) if copied == 0 => text.as_bytes().into(),
+        text => (repaired + &text[copied..]).into_bytes().into(),
+    })
 }
 
-/// Like [`normalize_json`], but also replaces the comma after the last item of a list or an object
-/// with a space.
-pub fn normalize_handwritten_json(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let mut text = normalize_json(bytes);
-    let mut is_in_string = false;
-    let mut is_escaped = false;
-    let mut follows_value = false;
-    // The position of the previous token, if that is a comma after a value.
-    let mut comma = None;
-    for index in 0..text.len() {
-        let byte = text[index];
-        if is_in_string {
-            is_in_string = is_escaped || byte != b'"';
-            is_escaped = !is_escaped && byte == b'\\';
-        } else if !byte.is_ascii_whitespace() {
-            if let (Some(position), b']' | b'}') = (comma, byte) {
-                text.to_mut()[position] = b' ';
-            }
-            comma = (byte == b',' && follows_value).then_some(index);
-            follows_value = !matches!(byte, b'[' | b'{' | b',' | b':');
-            is_in_string = byte == b'"';
-        }
-    }
-    text
+fn is_space(char: char) -> bool {
+    // U+200B is the zero-width space, which Unicode does not classify as whitespace.
+    char.is_whitespace() || char == '\u{200b}'
 }
 
 /// Decodes a file that holds a single value, such as a token, and strips surrounding whitespace and
 /// quotes.
-pub fn single_value(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(&normalize(bytes)).trim().trim_matches(QUOTES).to_string()
-}
-
-/// Decodes `bytes` as UTF-8 if they are valid, and as Latin-1 otherwise.
-pub fn utf8_or_latin1(bytes: &[u8]) -> String {
-    match std::str::from_utf8(bytes) {
-        Ok(text) => text.to_string(),
-        Err(_) => bytes.iter().copied().map(char::from).collect(),
-    }
+pub fn single_value(bytes: &[u8]) -> Result<String, String> {
+    Ok(decode(bytes)?.trim().trim_matches(QUOTES).to_string())
 }
 
 #[cfg(test)]
@@ -126,7 +108,7 @@ mod tests {
 
     #[test]
     fn text_is_read_as_any_program_saves_it() {
-        let text = "nas 10.0.0.7:445\nweb – 🦀\n";
+        let text = "nas 10.0.0.7:445\nweb – 🦀 \u{fffd}\n";
         let windows = text.replace('\n', "\r\n");
         for saved in [
             text.as_bytes().to_vec(),
@@ -135,33 +117,44 @@ mod tests {
             text.replace('\n', "\r").into_bytes(),
             utf16(&format!("\u{feff}{windows}"), u16::to_le_bytes),
             utf16(&format!("\u{feff}{windows}"), u16::to_be_bytes),
-            utf16(text, u16::to_le_bytes),
-            utf16(text, u16::to_be_bytes),
         ] {
-            assert_eq!(normalize(&saved), text.as_bytes(), "{saved:?}");
+            assert_eq!(decode(&saved).unwrap(), text, "{saved:?}");
         }
         for saved in ["secret", " secret \r\n", "\"secret\"\n", "“secret”"] {
-            assert_eq!(
-                single_value(&utf16(&format!("\u{feff}{saved}"), u16::to_le_bytes)),
-                "secret"
-            );
+            let saved = utf16(&format!("\u{feff}{saved}"), u16::to_le_bytes);
+            assert_eq!(single_value(&saved).unwrap(), "secret");
         }
-        assert_eq!(normalize(b"\xff\xfea"), &b""[..]);
-        assert_eq!(normalize(b"a\xe4"), &b"a\xe4"[..]);
     }
 
     #[test]
-    fn only_quotes_and_spaces_around_json_strings_are_changed() {
+    fn anything_else_is_refused_with_its_line() {
+        for (saved, line) in [
+            (&b"a\r\nb\rK\xfcche"[..], 3),
+            (b"a\nb\0\n\xfc", 2),
+            (b"\xef\xbb\xbf\xc3\xa4\xc3", 1),
+            (&utf16("nas", u16::to_le_bytes), 1),
+            (&utf16("nas", u16::to_be_bytes), 1),
+            // An odd length, half of a surrogate pair, and UTF-32.
+            (b"\xff\xfe\n\0a", 2),
+            (b"\xff\xfea\0\x3e\xd8b\0", 1),
+            (b"\xff\xfe\0\0a\0\0\0", 1),
+        ] {
+            let expected = format!("line {line}: not UTF-8 text: save the file as UTF-8");
+            assert_eq!(decode(saved), Err(expected), "{saved:?}");
+        }
+    }
+
+    #[test]
+    fn json_is_repaired_only_around_its_strings() {
         for (saved, expected) in [
             ("{ “a”: „b“ }", r#"{ "a": "b" }"#),
             ("{\u{a0}\"a\":\u{202f}\"“b”\u{a0}c\" }", "{ \"a\": \"“b”\u{a0}c\" }"),
             (r#"["\"“", “x\”y”, 1] "#, r#"["\"“", "x\”y", 1] "#),
             ("[“open", "[\"open"),
+            ("[[1,\u{a0}],{\"a\":\",]\",\n},]", "[[1  ],{\"a\":\",]\" \n} ]"),
+            ("[[,],[1,,],{\"a\":,}]", "[[,],[1,,],{\"a\":,}]"),
         ] {
-            assert_eq!(
-                String::from_utf8(normalize_json(saved.as_bytes()).into()).unwrap(),
-                expected
-            );
+            assert_eq!(decode_json(saved.as_bytes()).unwrap(), expected.as_bytes(), "{saved}");
             assert_eq!(saved.chars().count(), expected.chars().count());
         }
     }

@@ -26,7 +26,7 @@ impl Fleet {
     /// that is the same as in `before`, which is that file's fleet.
     pub(crate) fn to_json_as_written(&self, original: &[u8], before: &Fleet) -> String {
         let canonical = self.to_json();
-        let original = encoding::normalize_handwritten_json(original);
+        let original = encoding::decode_json(original).unwrap_or_default();
         let Ok(written) = json::parse(&original) else { return canonical };
         let text = match &merge_top_level(written, before, self)[..] {
             [(_, targets)] if written.kind() == Kind::Array => targets.replace('\n', "\n  ") + "\n",

@@ -28,11 +28,11 @@ pub(super) struct List {
 }
 
 impl List {
-    /// Reads the file at `path`, unless it can only be a fleet file.
+    /// Reads the file at `path`, unless it can only be a fleet file, or is no text.
     pub(super) fn read(path: &Path) -> Option<List> {
         let bytes = fleet_file::read_bytes(path).ok()?;
-        let text = encoding::utf8_or_latin1(&encoding::normalize(&bytes));
-        let is_fleet = match json::parse(&encoding::normalize_handwritten_json(&bytes)) {
+        let text = encoding::decode(&bytes).ok()?.into_owned();
+        let is_fleet = match json::parse(&encoding::decode_json(&bytes).ok()?) {
             Ok(value) => has_fleet_keys(&value) && !is_list_under_targets(&value),
             Err(_) => text.trim_start().starts_with('{') || text.contains("\"targets\""),
         };
@@ -60,7 +60,7 @@ pub(super) fn describe_problems(path: &Path) -> Option<Error> {
     let problems = parse_fleet(&bytes, KeyRule::Waived).err()?;
     // Correcting a file of another shape key by key would only lead to further errors.
     let has_unknown_keys = problems.iter().any(|problem| problem.path.is_empty());
-    let text = encoding::normalize_handwritten_json(&bytes);
+    let text = encoding::decode_json(&bytes).unwrap_or_default();
     if has_unknown_keys && json::parse(&text).is_ok_and(lacks_targets) {
         return Some(Error::new(format!(
             "{} has another shape: rewrite it as a list called \"targets\", with one name and address for each port, and leave out its other keys",

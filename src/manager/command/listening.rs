@@ -34,7 +34,7 @@ pub(super) fn address(options: &ManagerOptions) -> Result<Option<SocketAddr>> {
     if options.listen.is_some() || options.key_rule == KeyRule::Waived {
         return Ok(options.listen);
     }
-    file(&options.data).load_with(|bytes| listen::parse_address(&encoding::single_value(bytes)))
+    file(&options.data).load_with(|bytes| listen::parse_address(&encoding::single_value(bytes)?))
 }
 
 #[cfg(test)]

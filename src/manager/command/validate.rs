@@ -198,7 +198,7 @@ fn name_warnings(fleet: &Fleet) -> impl Iterator<Item = String> {
 /// Warns about URL schemes that are misspelled, need UDP or check less than they suggest. This needs the
 /// raw `file` of `fleet`, because parsing discards the schemes.
 fn scheme_warnings(file: &[u8], fleet: &Fleet) -> Vec<String> {
-    let file = encoding::normalize_handwritten_json(file);
+    let file = encoding::decode_json(file).unwrap_or_default();
     let targets = json::parse(&file).ok().and_then(|fleet| find_written(fleet, "targets")?.array());
     let mut warnings = Vec::new();
     for (index, target) in targets.into_iter().flatten().enumerate() {

@@ -90,7 +90,7 @@ fn url_of(rule: &AlertRule, base: &Path, environment: Environment<'_>) -> Option
         }
         DeliveryMethod::WebhookFile { file, .. } => {
             let path = Some(base.join(file)).filter(|path| path.is_file())?;
-            encoding::single_value(&READ.run(&path, b"").ok()??).parse().ok()?
+            encoding::single_value(&READ.run(&path, b"").ok()??).ok()?.parse().ok()?
         }
         DeliveryMethod::Run(_) | DeliveryMethod::Mail(_) => return None,
     };

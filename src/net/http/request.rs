@@ -6,7 +6,6 @@ use std::net::IpAddr;
 use super::message::{Body, Framing, Headers, MessageError, read_line};
 use super::reply::Reply;
 use crate::base::keyword::words;
-use crate::base::text::encoding::utf8_or_latin1;
 use crate::base::text::escape;
 pub(crate) use crate::base::units::percent_encode;
 use crate::base::units::{percent_decode, percent_decode_lossily};
@@ -262,7 +261,10 @@ fn parse_head(request_line: &[u8], raw_headers: &Headers) -> Result<Request, Rep
             return Err(bad_request("expected headers of the form Name: value"));
         };
         let name = String::from_utf8_lossy(header.name).to_ascii_lowercase();
-        let value = utf8_or_latin1(header.value).replace('\t', " ");
+        // A value that isn't UTF-8 is Latin-1.
+        let value = String::from_utf8(header.value.to_vec())
+            .unwrap_or_else(|_| header.value.iter().copied().map(char::from).collect())
+            .replace('\t', " ");
         headers.push((name, escape(&value).into_owned()));
     }
     Ok(Request { method, path, query: pairs, headers, body: Vec::new(), from: None, upload: None })

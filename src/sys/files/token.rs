@@ -24,7 +24,8 @@ const PASSWORD_FILE_BYTES_MAX: usize = 4096;
 pub fn read_token(path: &Path) -> Result<String> {
     // Allow for UTF-16: two bytes per character, a byte order mark and a CRLF.
     let bytes = read_private(path, "token file", 2 * TOKEN_LEN_MAX + 6)?;
-    let token = encoding::single_value(&bytes);
+    let token =
+        encoding::single_value(&bytes).context(|| format!("token file {}", path.display()))?;
     let visible = token.bytes().all(|b| b.is_ascii_graphic());
     if visible && (TOKEN_LEN_MIN..=TOKEN_LEN_MAX).contains(&token.len()) {
         return Ok(token);
@@ -50,11 +51,11 @@ pub fn token_instructions() -> String {
 /// Fails like [`read_token`]. The message never includes the file's content.
 pub fn read_password(path: &Path) -> Result<Secret> {
     let bytes = read_private(path, "password file", PASSWORD_FILE_BYTES_MAX)?;
-    let bytes = encoding::normalize(&bytes);
-    let password = std::str::from_utf8(&bytes).unwrap_or_default().trim_end_matches('\n');
-    if password.is_empty() || password.contains(['\n', '\0']) {
-        let path = path.display();
-        return Err(Error::new(format!("password file {path}: expected one line of UTF-8 text")));
+    let describe = || format!("password file {}", path.display());
+    let text = encoding::decode(&bytes).context(describe)?;
+    let password = text.trim_end_matches('\n');
+    if password.is_empty() || password.contains('\n') {
+        return Err("expected one line of text").context(describe);
     }
     Ok(Secret::new(password))
 }
@@ -82,7 +83,7 @@ pub const STORE_SECRET: FileOperation = FileOperation("@store-secret", |path, se
 pub fn read_url(path: &Path) -> Result<Endpoint<HttpUrl>> {
     let bytes = read_private(path, "webhook file", 2 * URL_LEN_MAX + 6)?;
     encoding::single_value(&bytes)
-        .parse::<Endpoint<HttpUrl>>()
+        .and_then(|url| url.parse())
         .context(|| format!("webhook file {}", path.display()))
 }
 

@@ -35,8 +35,8 @@ pub(in crate::manager::command) fn read_list(input: impl Read) -> Result<String>
     if bytes.len() > FLEET_BYTES_MAX {
         return Err(Error::new(format!("the list is longer than {}", format_size(limit))));
     }
-    // Some spreadsheets export Latin-1.
-    Ok(encoding::utf8_or_latin1(&encoding::normalize(&bytes)))
+    let text = encoding::decode(&bytes).context(|| "read the list".into())?;
+    Ok(text.into_owned())
 }
 
 /// Adds the targets in `list` to `fleet`. `group` is the value of `--group`.

@@ -170,7 +170,7 @@ type MemberTest = fn(&str, Value<'_>) -> bool;
 
 /// Returns whether `list` is JSON, and has such a member at any depth.
 fn has_member(list: &List, is_wanted: MemberTest) -> bool {
-    let text = encoding::normalize_handwritten_json(list.text.as_bytes());
+    let text = encoding::decode_json(list.text.as_bytes()).unwrap_or_default();
     json::parse(&text).is_ok_and(|document| contains_member(document, is_wanted))
 }
 

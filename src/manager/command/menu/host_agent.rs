@@ -310,7 +310,7 @@ fn unused_name(fleet: &Fleet, name: Name) -> Name {
 /// Returns whether the file has the key `local`, which a parsed fleet doesn't tell from the default.
 fn enables_built_in(path: &Path) -> bool {
     let bytes = fleet_file::read_bytes(path).unwrap_or_default();
-    json::parse(&encoding::normalize_handwritten_json(&bytes))
+    json::parse(&encoding::decode_json(&bytes).unwrap_or_default())
         .is_ok_and(|document| document.get("local").is_some())
 }
 

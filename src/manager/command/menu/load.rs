@@ -351,7 +351,7 @@ pub(super) fn loadable_files(dir: &Path) -> Vec<String> {
     names.retain(|name| {
         let path = dir.join(name);
         let bytes = fleet_file::read_bytes(&path).unwrap_or_default();
-        let bytes = text::encoding::normalize_handwritten_json(&bytes);
+        let bytes = text::encoding::decode_json(&bytes).unwrap_or_default();
         json::parse(&bytes).is_ok_and(|value| value.kind() == Kind::Object && !lacks_targets(value))
             || parse_fleet(&bytes, KeyRule::Waived).is_ok_and(|fleet| fleet != Fleet::default())
             || List::read(&path).is_some()

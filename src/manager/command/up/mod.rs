@@ -140,7 +140,7 @@ fn share_page(
         // Output that doesn't go to a terminal often ends up in a log.
         let token = if io::stdout().is_terminal() { READ.run(file, b"").ok() } else { None };
         let password = match token.flatten() {
-            Some(token) => encoding::single_value(&token),
+            Some(token) => encoding::single_value(&token)?,
             None => format!("in {}", file.display()),
         };
         lines +=

@@ -1,6 +1,6 @@
 //! The alert receiver that `up --alert` adds.
 
-use crate::base::error::{Error, Result};
+use crate::base::error::{Context, Error, Result};
 use crate::base::hint;
 use crate::base::secret::Environment;
 use crate::base::text::encoding;
@@ -30,7 +30,7 @@ impl Webhook {
             text.to_string()
         } else if files::exists(text.as_ref()) {
             let bytes = files::read_private(text.as_ref(), "webhook file", 4 * URL_LEN_MAX)?;
-            encoding::single_value(&bytes)
+            encoding::single_value(&bytes).context(|| format!("webhook file {text}"))?
         } else {
             return Err(Error::new(
                 "expected a URL that starts with https:// or http://, or a file that contains one",
@@ -51,7 +51,7 @@ impl Webhook {
             DeliveryMethod::Webhook { url, .. } => url.resolve(environment).ok(),
             DeliveryMethod::WebhookFile { file, .. } => {
                 let bytes = READ.run(&fleet.base.join(file), b"").ok().flatten();
-                bytes.and_then(|bytes| encoding::single_value(&bytes).parse().ok())
+                bytes.and_then(|bytes| encoding::single_value(&bytes).ok()?.parse().ok())
             }
             _ => None,
         };

@@ -263,7 +263,10 @@ fn a_text_is_no_list() {
     }
     let long = io::repeat(b'a').take(FLEET_BYTES_MAX as u64 + 9);
     assert!(read_list(long).unwrap_err().to_string().starts_with("the list is longer than "));
-    assert_eq!(read_list(&b"K\xfcche"[..]), Ok("Küche".to_string()));
+    assert_eq!(
+        read_list(&b"nas\r\nK\xfcche"[..]).unwrap_err().to_string(),
+        "read the list: line 2: not UTF-8 text: save the file as UTF-8"
+    );
 }
 
 #[test]
