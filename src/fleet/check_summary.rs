@@ -85,14 +85,9 @@ fn http_conditions(preset: &Preset) -> Vec<String> {
     let mut conditions = vec![format!("status {}", statuses.join(" or "))];
     conditions.extend(preset.body.as_ref().map(|text| format!("the text \"{text}\"")));
     conditions.extend(options.body_absent.as_ref().map(|text| format!("not the text \"{text}\"")));
-    for field in &options.json {
-        conditions.push(format!("JSON {} = {}", field.path, field.expected));
-    }
-    for field in &options.json_tests {
-        for test in &field.tests {
-            let (name, operand) = test.parts();
-            conditions.push(format!("JSON {} {name} {operand}", field.path));
-        }
+    for test in options.json.iter().chain(&options.json_tests) {
+        let operator = test.operator.map_or("=", |operator| operator.as_str());
+        conditions.push(format!("JSON {} {operator} {}", test.path, test.operand));
     }
     match options.redirects {
         Redirects::SameHost => {}

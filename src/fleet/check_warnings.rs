@@ -64,7 +64,8 @@ impl Preset {
             }
         }
         let compared = self.http.json.iter().map(|field| &field.path);
-        let tested = self.http.json_tests.iter().map(|field| &field.path);
+        let tested =
+            self.http.json_tests.chunk_by(|a, b| a.path == b.path).map(|tests| &tests[0].path);
         for path in compared.chain(tested).filter(|path| has_index_in_brackets(path)) {
             warnings.push(format!(
                 "the brackets in {} are taken as part of a key; to select an item of a list, write \
@@ -73,13 +74,13 @@ impl Preset {
             ));
         }
         for field in &self.http.json {
-            let text = json::parse(field.expected.as_bytes()).ok().and_then(|value| value.str());
+            let text = json::parse(field.operand.as_bytes()).ok().and_then(|value| value.str());
             if text.is_some_and(|text| looks_like_comparison(&text)) {
                 warnings.push(format!(
                     "\"json\" expects {} to be the text {}; to compare it, use \"json_tests\" with \
                      min, max or not",
                     escape(&field.path),
-                    field.expected
+                    field.operand
                 ));
             }
         }

@@ -1,10 +1,10 @@
 //! Reads and writes the keys `json` and `json_tests` of an HTTP check.
 
-use crate::base::json::Member;
+use crate::base::json::{Member, Value};
 use crate::config::headers::write_members;
 use crate::config::parse_context::ParseContext;
 use crate::config::schema::Keys;
-use crate::model::http::{JsonField, JsonTest, JsonTests, compact_json};
+use crate::model::http::{JsonTest, compact_json};
 use crate::model::script::TEXT_BYTES_MAX;
 
 const FIELDS_MAX: usize = 32;
@@ -12,8 +12,8 @@ const PATH_BYTES_MAX: usize = 256;
 
 pub(super) fn json_keys(
     keys: &mut Keys<'_, '_>,
-    fields: &mut Vec<JsonField>,
-    tests: &mut Vec<JsonTests>,
+    fields: &mut Vec<JsonTest>,
+    tests: &mut Vec<JsonTest>,
 ) {
     keys.describe("expect a field with `json.PATH VALUE`");
     keys.key("json", fields, read_fields, |fields| write_fields(fields));
@@ -49,51 +49,57 @@ fn read_members<'v>(cx: &mut ParseContext<'_, 'v>, example: &str) -> Option<Vec<
     Some(valid)
 }
 
-fn read_fields(cx: &mut ParseContext<'_, '_>) -> Option<Vec<JsonField>> {
-    let mut fields = Vec::new();
-    for Member { key, value, .. } in read_members(cx, "\"db.ok\": true")? {
-        fields.push(JsonField { path: key.into_owned(), expected: compact_json(value) });
-    }
-    Some(fields)
+fn read_fields(cx: &mut ParseContext<'_, '_>) -> Option<Vec<JsonTest>> {
+    let members = read_members(cx, "\"db.ok\": true")?;
+    members.iter().map(|member| JsonTest::new(&member.key, None, member.value).ok()).collect()
 }
 
-fn write_fields(fields: &[JsonField]) -> String {
-    write_members(fields.iter().map(|field| (field.path.as_str(), field.expected.clone())))
+fn write_fields(tests: &[JsonTest]) -> String {
+    write_members(tests.iter().map(|test| (test.path.as_str(), test.operand.clone())))
 }
 
-fn read_tested_fields(cx: &mut ParseContext<'_, '_>) -> Option<Vec<JsonTests>> {
-    let mut fields = Vec::new();
+fn read_tested_fields(cx: &mut ParseContext<'_, '_>) -> Option<Vec<JsonTest>> {
+    let mut tests = Vec::new();
     for Member { key, value, .. } in read_members(cx, "\"queue.size\": { \"max\": 100 }")? {
-        let mut cx = cx.child(&key, value);
-        let field = JsonTests { path: key.to_string(), tests: read_tests(&mut cx) };
-        if let Some(contradiction) = field.contradiction() {
-            cx.problem(contradiction);
-        }
-        fields.push(field);
+        tests.extend(read_tests(&mut cx.child(&key, value), &key));
     }
-    Some(fields)
+    Some(tests)
 }
 
-fn read_tests(cx: &mut ParseContext<'_, '_>) -> Vec<JsonTest> {
+fn read_tests(cx: &mut ParseContext<'_, '_>, path: &str) -> Vec<JsonTest> {
     let members = cx.value.object().unwrap_or_default();
     if members.is_empty() {
         cx.problem("expected tests such as { \"max\": 100 }; for equality, use \"json\"");
     }
     let mut tests: Vec<JsonTest> = Vec::new();
     for Member { key, value, .. } in members {
-        match JsonTest::new(&key, value) {
-            Ok(_) if tests.iter().any(|other| other.parts().0 == key) => {
-                cx.child(&key, value).problem("this test is given twice; remove one");
-            }
+        match read_test(path, &key, value, &tests) {
             Ok(test) => tests.push(test),
-            Err(expected) => cx.child(&key, value).problem(expected),
+            Err(problem) => cx.child(&key, value).problem(problem),
         }
     }
     tests
 }
 
-fn write_tested_fields(fields: &[JsonTests]) -> String {
-    write_members(fields.iter().map(|JsonTests { path, tests }| {
-        (path.as_str(), write_members(tests.iter().map(JsonTest::parts)))
+/// Reads one test of the field at `path`, which has the `others` already.
+fn read_test(
+    path: &str,
+    name: &str,
+    operand: Value<'_>,
+    others: &[JsonTest],
+) -> Result<JsonTest, String> {
+    let operator = name.parse().map_err(|expected| format!("unknown test; {expected}"))?;
+    let test = JsonTest::new(path, Some(operator), operand)?;
+    match others.iter().find_map(|other| test.contradiction(other).or(other.contradiction(&test))) {
+        Some(contradiction) => Err(contradiction.to_string()),
+        None => Ok(test),
+    }
+}
+
+fn write_tested_fields(tests: &[JsonTest]) -> String {
+    write_members(tests.chunk_by(|a, b| a.path == b.path).map(|tests| {
+        let members =
+            tests.iter().filter_map(|test| Some((test.operator?.as_str(), test.operand.clone())));
+        (tests[0].path.as_str(), write_members(members))
     }))
 }

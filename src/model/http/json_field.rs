@@ -1,24 +1,8 @@
-//! Compares a field of a JSON document with the value that a check expects.
+//! Finds and compares the fields of a JSON document.
 
 use std::cmp::Ordering;
 
-use crate::base::json::{self, Kind, Value, quote};
-
-/// A field of a JSON response body, and the value that an HTTP check expects it to have.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct JsonField {
-    /// Object keys and list indices, separated by dots.
-    pub path: String,
-    /// The expected value, as valid JSON.
-    pub expected: String,
-}
-
-impl JsonField {
-    /// Returns whether `found` has the expected type and value.
-    pub fn accepts(&self, found: Value<'_>) -> bool {
-        json::parse(self.expected.as_bytes()).is_ok_and(|expected| is_equal(expected, found))
-    }
-}
+use crate::base::json::{Kind, Value, quote};
 
 /// Returns the field at a dotted path, or `None` if it is missing. Keys may contain dots themselves,
 /// so the longest key that exists is used.
@@ -50,7 +34,7 @@ fn child<'a>(value: Value<'a>, key: &str) -> Option<Value<'a>> {
 /// Compares two values. The order of keys and the notation of numbers and strings don't matter.
 pub(super) fn is_equal(left: Value<'_>, right: Value<'_>) -> bool {
     match (left.kind(), right.kind()) {
-        (Kind::Number(left), Kind::Number(right)) => Decimal::parse(left) == Decimal::parse(right),
+        (Kind::Number(left), Kind::Number(right)) => compare_numbers(left, right).is_eq(),
         (Kind::Array, Kind::Array) => {
             let left = left.array().unwrap_or_default();
             let right = right.array().unwrap_or_default();
@@ -69,58 +53,29 @@ pub(super) fn is_equal(left: Value<'_>, right: Value<'_>) -> bool {
     }
 }
 
-/// A number in canonical form, so that `1`, `1.0` and `10e-1` compare equal. Unlike a float, it is
-/// exact.
-#[derive(PartialEq, Eq, Default)]
-pub(super) struct Decimal {
-    is_negative: bool,
-    /// The digits without leading and trailing zeros. Empty for zero.
-    digits: String,
-    /// The power of ten by which the digits are multiplied.
-    exponent: i64,
-}
-
-impl Decimal {
-    pub(super) fn parse(number: &str) -> Decimal {
-        let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
-        let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-        let all_digits = format!("{whole}{fraction}");
-        let all_digits = all_digits.trim_start_matches(['-', '0']);
-        let digits = all_digits.trim_end_matches('0');
-        if digits.is_empty() {
-            return Decimal::default();
-        }
-        let shift = (all_digits.len() - digits.len()) as i64 - fraction.len() as i64;
-        let extreme = if exponent.starts_with('-') { i64::MIN } else { i64::MAX };
-        Decimal {
-            is_negative: whole.starts_with('-'),
-            digits: digits.to_string(),
-            exponent: exponent.parse().unwrap_or(extreme).saturating_add(shift),
-        }
-    }
-
-    /// Returns a key that orders numbers by their absolute value.
-    fn magnitude(&self) -> impl Ord {
-        let first_digit_position = self.exponent.saturating_add(self.digits.len() as i64);
-        (!self.digits.is_empty(), first_digit_position, self.digits.as_str())
+/// Compares two JSON numbers. Unlike a comparison of floats, this is exact.
+pub(super) fn compare_numbers(left: &str, right: &str) -> Ordering {
+    let order = magnitude(left).cmp(&magnitude(right));
+    match (left.starts_with('-'), right.starts_with('-')) {
+        (false, false) => order,
+        (true, true) => order.reverse(),
+        _ if magnitude(left).or(magnitude(right)).is_none() => Ordering::Equal,
+        (true, false) => Ordering::Less,
+        (false, true) => Ordering::Greater,
     }
 }
 
-impl Ord for Decimal {
-    fn cmp(&self, other: &Decimal) -> Ordering {
-        match (self.is_negative, other.is_negative) {
-            (false, false) => self.magnitude().cmp(&other.magnitude()),
-            (true, true) => other.magnitude().cmp(&self.magnitude()),
-            (true, false) => Ordering::Less,
-            (false, true) => Ordering::Greater,
-        }
-    }
-}
-
-impl PartialOrd for Decimal {
-    fn partial_cmp(&self, other: &Decimal) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
+/// Returns a key that orders numbers by their absolute value: the position of the first significant
+/// digit, and those digits. Returns `None` for zero.
+fn magnitude(number: &str) -> Option<(i64, String)> {
+    let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let digits = format!("{whole}{fraction}");
+    let digits = digits.trim_start_matches(['-', '0']);
+    let extreme = if exponent.starts_with('-') { i64::MIN } else { i64::MAX };
+    let shift = digits.len() as i64 - fraction.len() as i64;
+    let position = exponent.parse().unwrap_or(extreme).saturating_add(shift);
+    (!digits.is_empty()).then(|| (position, digits.trim_end_matches('0').to_string()))
 }
 
 /// Serializes a value on one line.
@@ -147,6 +102,7 @@ pub fn compact_json(value: Value<'_>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::json;
 
     #[test]
     fn fields_are_found_by_path_and_compared_with_their_types() {
@@ -173,12 +129,9 @@ mod tests {
             ("0", r#"{"p":1}"#, Some(false)),
             ("0.q", "[]", Some(false)),
         ] {
-            let field = JsonField { path: path.to_string(), expected: expected.to_string() };
-            assert_eq!(
-                find_field(document, path).map(|found| field.accepts(found)),
-                outcome,
-                "{field:?}"
-            );
+            let wanted = json::parse(expected.as_bytes()).unwrap();
+            let is_met = find_field(document, path).map(|found| is_equal(wanted, found));
+            assert_eq!(is_met, outcome, "{path} {expected}");
         }
     }
 }

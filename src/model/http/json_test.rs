@@ -1,144 +1,113 @@
-//! Tests of a field in a JSON document other than equality, such as a range or a length.
+//! The tests that the fields of a JSON response body must pass.
 
-use std::fmt;
-
-use super::json_field::{Decimal, is_equal};
+use self::JsonOperator::{Contains, Exists, Max, Min, MinLength, Not};
+use super::json_field::{compact_json, compare_numbers, is_equal};
 use crate::base::json::{self, Kind, Value};
+use crate::base::keyword::words;
 
-/// The tests that one field of a JSON response body must pass.
+/// One test of one field.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct JsonTests {
+pub struct JsonTest {
     /// Object keys and list indices, separated by dots.
     pub path: String,
-    /// At least one test, and at most one of each kind.
-    pub tests: Vec<JsonTest>,
+    /// `None` tests for equality.
+    pub operator: Option<JsonOperator>,
+    /// Valid JSON, of a type that suits the operator.
+    pub operand: String,
 }
 
-/// One test of a field. Operands of the type `String` are valid JSON.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum JsonTest {
-    Exists(bool),
-    Not(String),
-    /// The field is a number, and at least this one.
-    Min(String),
-    /// The field is a number, and at most this one.
-    Max(String),
-    /// The field is text with at least this many characters, or a list with this many items.
-    MinLength(usize),
-    /// The field is text with this substring, or a list with this item.
-    Contains(String),
+words! {
+    /// A test other than equality.
+    pub enum JsonOperator {
+        Exists = "exists",
+        Not = "not",
+        Min = "min",
+        Max = "max",
+        /// The field is text with at least this many characters, or a list with this many items.
+        MinLength = "min_length",
+        /// The field is text with this substring, or a list with this item.
+        Contains = "contains",
+    }
 }
 
 impl JsonTest {
-    /// Returns the test with this name, or a message about what is wrong with the name or operand.
-    pub fn new(name: &str, operand: Value<'_>) -> Result<JsonTest, &'static str> {
-        let text = super::compact_json(operand);
-        match (name, operand.kind()) {
-            ("exists", Kind::Bool(exists)) => Ok(JsonTest::Exists(exists)),
-            ("exists", _) => Err("expected true or false"),
-            ("not", _) => Ok(JsonTest::Not(text)),
-            ("min", Kind::Number(_)) => Ok(JsonTest::Min(text)),
-            ("max", Kind::Number(_)) => Ok(JsonTest::Max(text)),
-            ("min" | "max", _) => Err("expected a number without quotes"),
-            ("min_length", _) => {
-                text.parse().map(JsonTest::MinLength).map_err(|_| "expected a whole number")
+    /// Creates a test, or says what the operand should have been.
+    pub fn new(
+        path: &str,
+        operator: Option<JsonOperator>,
+        operand: Value<'_>,
+    ) -> Result<JsonTest, &'static str> {
+        match operator {
+            Some(Exists) if operand.bool().is_none() => Err("expected true or false"),
+            Some(Min | Max) if !matches!(operand.kind(), Kind::Number(_)) => {
+                Err("expected a number without quotes")
             }
-            ("contains", _) => Ok(JsonTest::Contains(text)),
-            _ => Err("unknown test; expected exists, not, min, max, min_length or contains"),
-        }
-    }
-
-    /// Returns the test's name and its operand as JSON, from which [`JsonTest::new`] restores it.
-    pub fn parts(&self) -> (&'static str, String) {
-        match self {
-            JsonTest::Exists(exists) => ("exists", exists.to_string()),
-            JsonTest::Not(value) => ("not", value.clone()),
-            JsonTest::Min(number) => ("min", number.clone()),
-            JsonTest::Max(number) => ("max", number.clone()),
-            JsonTest::MinLength(length) => ("min_length", length.to_string()),
-            JsonTest::Contains(value) => ("contains", value.clone()),
+            Some(MinLength) if operand.u64().is_none() => Err("expected a whole number"),
+            _ => Ok(JsonTest { path: path.to_string(), operator, operand: compact_json(operand) }),
         }
     }
 
     /// Returns whether a field passes. `None` stands for a missing field.
     pub fn accepts(&self, found: Option<Value<'_>>) -> bool {
-        let Some(found) = found else { return *self == JsonTest::Exists(false) };
-        match (self, found.kind()) {
-            (JsonTest::Exists(exists), _) => *exists,
-            (JsonTest::Not(value), _) => !is_equal(parse(value), found),
-            (JsonTest::Min(min), Kind::Number(number)) => {
-                Decimal::parse(number) >= Decimal::parse(min)
+        let Some(found) = found else { return self.expects_absence() };
+        let operand = json::parse(self.operand.as_bytes()).expect("an operand is valid JSON");
+        match (self.operator, found.kind()) {
+            (None, _) => is_equal(operand, found),
+            (Some(Exists), _) => !self.expects_absence(),
+            (Some(Not), _) => !is_equal(operand, found),
+            (Some(Min), Kind::Number(number)) => compare_numbers(number, &self.operand).is_ge(),
+            (Some(Max), Kind::Number(number)) => compare_numbers(number, &self.operand).is_le(),
+            (Some(MinLength), Kind::String(text)) => {
+                Some(text.chars().count() as u64) >= operand.u64()
             }
-            (JsonTest::Max(max), Kind::Number(number)) => {
-                Decimal::parse(number) <= Decimal::parse(max)
+            (Some(MinLength), Kind::Array) => Some(found.item_count() as u64) >= operand.u64(),
+            (Some(Contains), Kind::String(text)) => {
+                operand.str().is_some_and(|part| text.contains(&*part))
             }
-            (JsonTest::MinLength(min), _) => length(found).is_some_and(|length| length >= *min),
-            (JsonTest::Contains(value), Kind::String(text)) => {
-                parse(value).str().is_some_and(|part| text.contains(&*part))
-            }
-            (JsonTest::Contains(value), Kind::Array) => {
-                let wanted = parse(value);
+            (Some(Contains), Kind::Array) => {
                 let mut is_found = false;
-                found.each_item(|item| is_found |= is_equal(wanted, item));
+                found.each_item(|item| is_found |= is_equal(operand, item));
                 is_found
             }
             _ => false,
         }
     }
-}
 
-/// Formats the test as a phrase that follows "expected".
-impl fmt::Display for JsonTest {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            JsonTest::Exists(true) => f.write_str("it to exist"),
-            JsonTest::Exists(false) => f.write_str("it to be missing"),
-            JsonTest::Not(value) => write!(f, "a value other than {value}"),
-            JsonTest::Min(number) => write!(f, "a number of at least {number}"),
-            JsonTest::Max(number) => write!(f, "a number of at most {number}"),
-            JsonTest::MinLength(length) => write!(f, "a length of at least {length}"),
-            JsonTest::Contains(value) => write!(f, "it to contain {value}"),
+    fn expects_absence(&self) -> bool {
+        self.operator == Some(Exists) && self.operand == "false"
+    }
+
+    /// Describes the test in a phrase that follows "expected".
+    pub fn expectation(&self) -> String {
+        let operand = &self.operand;
+        match self.operator {
+            None => operand.clone(),
+            Some(Exists) if self.expects_absence() => "it to be missing".to_string(),
+            Some(Exists) => "it to exist".to_string(),
+            Some(Not) => format!("a value other than {operand}"),
+            Some(Min) => format!("a number of at least {operand}"),
+            Some(Max) => format!("a number of at most {operand}"),
+            Some(MinLength) => format!("a length of at least {operand}"),
+            Some(Contains) => format!("it to contain {operand}"),
         }
     }
-}
 
-impl JsonTests {
-    /// Explains why no field can pass all the tests, if that is evident.
-    pub fn contradiction(&self) -> Option<&'static str> {
-        if self.tests.len() > 1 && self.tests.contains(&JsonTest::Exists(false)) {
-            return Some("a missing field fails every other test; use \"exists\": false alone");
-        }
-        let mut min = None;
-        let mut max = None;
-        let mut needs_length = false;
-        for test in &self.tests {
-            match test {
-                JsonTest::Min(number) => min = Some(Decimal::parse(number)),
-                JsonTest::Max(number) => max = Some(Decimal::parse(number)),
-                JsonTest::MinLength(_) | JsonTest::Contains(_) => needs_length = true,
-                JsonTest::Exists(_) | JsonTest::Not(_) => {}
+    /// Explains why no field can pass both this test and `other`, if that is evident.
+    pub fn contradiction(&self, other: &JsonTest) -> Option<&'static str> {
+        match (self.operator?, other.operator?) {
+            (first, second) if first == second => Some("this test is given twice; remove one"),
+            _ if self.expects_absence() => {
+                Some("a missing field fails every other test; use \"exists\": false alone")
             }
+            (Min | Max, MinLength | Contains) => {
+                Some("min and max need a number, but min_length and contains need text or a list")
+            }
+            (Min, Max) if compare_numbers(&self.operand, &other.operand).is_gt() => {
+                Some("min is greater than max")
+            }
+            _ => None,
         }
-        if needs_length && (min.is_some() || max.is_some()) {
-            return Some(
-                "min and max need a number, but min_length and contains need text or a list",
-            );
-        }
-        (min? > max?).then_some("min is greater than max")
     }
-}
-
-/// Returns the number of characters in text, or of items in a list.
-fn length(value: Value<'_>) -> Option<usize> {
-    match value.kind() {
-        Kind::String(text) => Some(text.chars().count()),
-        Kind::Array => Some(value.item_count()),
-        _ => None,
-    }
-}
-
-fn parse(operand: &str) -> Value<'_> {
-    json::parse(operand.as_bytes()).expect("an operand is serialized from valid JSON")
 }
 
 #[cfg(test)]
@@ -177,8 +146,8 @@ mod tests {
             ),
             ("contains", "2", &["[1,2.0]"], &["\"2\"", "2", "[]"]),
         ] {
-            let test = JsonTest::new(name, parse(operand)).unwrap();
-            assert_eq!(test.parts(), (name, operand.to_string()));
+            let operand = json::parse(operand.as_bytes()).unwrap();
+            let test = JsonTest::new("a", name.parse().ok(), operand).unwrap();
             for field in passing.iter().chain(failing) {
                 let found = json::parse(field.as_bytes()).ok();
                 assert_eq!(test.accepts(found), passing.contains(field), "{test:?} {field}");

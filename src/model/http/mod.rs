@@ -12,8 +12,8 @@ mod secrets;
 use std::fmt;
 use std::str::FromStr;
 
-pub use json_field::{JsonField, compact_json, find_field};
-pub use json_test::{JsonTest, JsonTests};
+pub use json_field::{compact_json, find_field};
+pub use json_test::JsonTest;
 
 use crate::base::keyword::words;
 use crate::base::secret::{HeaderTemplate, Secret, SecretHeader, Template};
@@ -93,8 +93,8 @@ pub struct HttpOptions {
     /// preset.
     pub password: Option<Template>,
     pub body_absent: Option<String>,
-    pub json: Vec<JsonField>,
-    pub json_tests: Vec<JsonTests>,
+    pub json: Vec<JsonTest>,
+    pub json_tests: Vec<JsonTest>,
     pub redirects: Redirects,
 }
 
@@ -126,8 +126,8 @@ pub struct HttpCheck {
     pub status: Vec<StatusPattern>,
     pub body: Option<String>,
     pub body_absent: Option<String>,
-    pub json: Vec<JsonField>,
-    pub json_tests: Vec<JsonTests>,
+    pub json: Vec<JsonTest>,
+    pub json_tests: Vec<JsonTest>,
     pub redirects: Redirects,
     /// The reason that the check can't run, such as a missing variable. Every probe reports it
     /// without connecting.

@@ -1,26 +1,11 @@
 //! Determines the character set of a body, and converts text from and to Latin-1.
 
-use crate::base::text::truncate;
-
 /// The number of bytes at the start of a document in which it may declare its character set (HTML
 /// standard, section 13.2.3.2).
 pub(super) const DECLARATION_BYTES_MAX: usize = 1024;
-const NAME_BYTES_MAX: usize = 40;
 
-const UTF8_NAMES: [&str; 2] = ["utf-8", "utf8"];
-/// Character set names that browsers decode as Windows-1252, which extends Latin-1.
-const LATIN1_NAMES: [&str; 10] = [
-    "iso-8859-1",
-    "iso8859-1",
-    "iso_8859-1",
-    "latin1",
-    "latin-1",
-    "l1",
-    "windows-1252",
-    "cp1252",
-    "us-ascii",
-    "ascii",
-];
+/// The names that browsers decode as Windows-1252, which extends Latin-1, without `-` and `_`.
+const LATIN1_NAMES: &str = "iso88591 latin1 l1 windows1252 cp1252 usascii ascii";
 /// The characters that Windows-1252 has for the bytes from 0x80 to 0x9f.
 const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
 
@@ -29,138 +14,91 @@ const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}
 const ASCII_COMPATIBLE_PREFIXES: &str = "iso8859 isoir iso2022 latin windows xcp cp125 win125 cp437 \
     cp85 cp86 cp874 cp932 cp936 cp949 cp950 ibm437 ibm85 ibm86 ms9 dos koi mac xmac tis620 \
     viscii gb xgb big5 euc xeuc shiftjis sjis xsjis mskanji ksc5601 utf8 ansix3";
-/// The starts of the names of the Unicode encodings that don't preserve ASCII.
-const WIDE_PREFIXES: &str = "utf16 utf32 ucs2 ucs4";
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Charset {
     Utf8,
     Latin1,
-    /// A character set of which only the ASCII part is understood. Holds its name.
-    AsciiCompatible(String),
-    /// A character set that encodes even ASCII differently, or is unknown. Holds its name.
-    Other(String),
+    /// A character set of which only the ASCII part is understood.
+    AsciiCompatible,
+    /// A character set that encodes even ASCII differently, or is unknown.
+    Unreadable,
 }
 
 impl Charset {
-    /// Returns the character set that follows `charset=` in a header or a `meta` element.
-    pub(super) fn from_parameter(text: &[u8]) -> Option<Charset> {
-        Charset::named_after(text, "charset=")
-    }
-
-    pub(super) fn from_byte_order_mark(start: &[u8]) -> Option<Charset> {
-        match start {
-            [0xef, 0xbb, 0xbf, ..] => Some(Charset::Utf8),
-            [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some(Charset::Other("utf-16".to_string())),
-            _ => None,
-        }
-    }
-
-    /// Returns the character set that the start of an HTML or XML document declares.
-    pub(super) fn from_document(start: &[u8]) -> Option<Charset> {
-        if !start.trim_ascii_start().starts_with(b"<") {
-            return None;
-        }
-        match Charset::from_parameter(start)
-            .or_else(|| Charset::named_after(start, " encoding="))?
-        {
-            // Whatever the declaration claims, it was written in ASCII.
-            Charset::Other(name) => Some(Charset::AsciiCompatible(name)),
-            charset => Some(charset),
-        }
-    }
-
-    /// Returns the character set that a value of `Content-Encoding` names, if it is a known one.
-    pub(super) fn from_coding(coding: &[u8]) -> Option<Charset> {
-        match Charset::named_after(coding, "")? {
-            Charset::Other(name) if !has_prefix(&name, WIDE_PREFIXES) => None,
-            charset => Some(charset),
-        }
-    }
-
-    fn named_after(text: &[u8], key: &str) -> Option<Charset> {
-        let text = String::from_utf8_lossy(text).to_ascii_lowercase();
+    /// Returns the character set whose name follows `key` in a header or a document.
+    pub(super) fn named_after(key: &str, text: &[u8]) -> Option<Charset> {
+        let text = String::from_utf8_lossy(text).to_ascii_lowercase().replace(['-', '_'], "");
         let rest = text.split_once(key)?.1.trim_start_matches([' ', '"', '\'']);
-        let name =
-            rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '_').next()?;
-        let name = truncate(name, NAME_BYTES_MAX);
-        match name {
+        match rest.split(|char: char| !char.is_ascii_alphanumeric()).next()? {
             "" => None,
-            _ if UTF8_NAMES.contains(&name) => Some(Charset::Utf8),
-            _ if LATIN1_NAMES.contains(&name) => Some(Charset::Latin1),
-            _ if has_prefix(name, ASCII_COMPATIBLE_PREFIXES) => {
-                Some(Charset::AsciiCompatible(name.to_string()))
+            "utf8" => Some(Charset::Utf8),
+            name if LATIN1_NAMES.split(' ').any(|known| known == name) => Some(Charset::Latin1),
+            name if ASCII_COMPATIBLE_PREFIXES.split(' ').any(|known| name.starts_with(known)) => {
+                Some(Charset::AsciiCompatible)
             }
-            _ => Some(Charset::Other(name.to_string())),
+            _ => Some(Charset::Unreadable),
         }
     }
 
-    pub(super) fn name(&self) -> &str {
-        match self {
-            Charset::Utf8 => UTF8_NAMES[0],
-            Charset::Latin1 => LATIN1_NAMES[0],
-            Charset::AsciiCompatible(name) | Charset::Other(name) => name,
+    /// Returns the character set of a body that begins with `start`. A byte order mark overrides the
+    /// one that the headers have `declared`, which overrides a declaration in HTML or XML.
+    pub(super) fn of_body(start: &[u8], declared: Option<Charset>) -> Option<Charset> {
+        match start.trim_ascii_start() {
+            [0xef, 0xbb, 0xbf, ..] => Some(Charset::Utf8),
+            [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some(Charset::Unreadable),
+            [b'<', ..] if declared.is_none() => {
+                match Charset::named_after("charset=", start)
+                    .or(Charset::named_after(" encoding=", start))
+                {
+                    // Whatever the declaration claims, it was written in ASCII.
+                    Some(Charset::Unreadable) => Some(Charset::AsciiCompatible),
+                    charset => charset,
+                }
+            }
+            _ => declared,
         }
-    }
-
-    /// Returns whether all characters of this set are understood.
-    pub(super) fn is_decoded(&self) -> bool {
-        matches!(self, Charset::Utf8 | Charset::Latin1)
     }
 
     /// Returns whether a search is certain to find `text` in a body that contains it.
-    pub(super) fn can_search(&self, text: &str) -> bool {
-        self.is_decoded() || (matches!(self, Charset::AsciiCompatible(_)) && text.is_ascii())
+    pub(super) fn can_search(self, text: &str) -> bool {
+        match self {
+            Charset::Utf8 | Charset::Latin1 => true,
+            Charset::AsciiCompatible => text.is_ascii(),
+            Charset::Unreadable => false,
+        }
     }
 }
 
-/// Checks whether a stream is valid UTF-8. An incomplete last character is tolerated.
+/// Checks whether a stream is valid UTF-8.
 #[derive(Default)]
 pub(super) struct Utf8Validator {
-    /// The start of a character that continues in the next piece.
-    pending: Vec<u8>,
-    has_failed: bool,
+    /// What follows the valid text. Less than four bytes may be a character that the next piece completes.
+    rest: Vec<u8>,
 }
 
 impl Utf8Validator {
     pub(super) fn feed(&mut self, piece: &[u8]) {
-        if self.has_failed {
-            return;
-        }
-        self.pending.extend_from_slice(piece);
-        match std::str::from_utf8(&self.pending) {
-            Ok(_) => self.pending.clear(),
-            Err(error) if error.error_len().is_some() => self.has_failed = true,
-            Err(error) => self.pending = self.pending.split_off(error.valid_up_to()),
+        if self.rest.len() < 4 {
+            self.rest.extend_from_slice(piece);
+            self.rest
+                .drain(..self.rest.utf8_chunks().next().map_or(0, |chunk| chunk.valid().len()));
         }
     }
 
     pub(super) fn is_valid(&self) -> bool {
-        !self.has_failed
+        self.rest.is_empty()
     }
-}
-
-fn has_prefix(name: &str, prefixes: &str) -> bool {
-    let name = name.replace(['-', '_'], "");
-    prefixes.split(' ').any(|prefix| name.starts_with(prefix))
 }
 
 /// Encodes text as Latin-1, or returns `None` if it contains characters outside that set.
 pub(super) fn encode_latin1(text: &str) -> Option<Vec<u8>> {
-    let encode = |character| match WINDOWS_1252.chars().position(|other| other == character) {
-        Some(index) => Some(0x80 + index as u8),
-        None => u8::try_from(character).ok(),
-    };
-    text.chars().map(encode).collect()
+    text.chars().map(|char| (0..=u8::MAX).find(|byte| decode_latin1(*byte) == char)).collect()
 }
 
-pub(super) fn decode_latin1(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len());
-    for &byte in bytes {
-        match byte {
-            0x80..=0x9f => text.extend(WINDOWS_1252.chars().nth(usize::from(byte - 0x80))),
-            _ => text.push(char::from(byte)),
-        }
+pub(super) fn decode_latin1(byte: u8) -> char {
+    match byte {
+        0x80..=0x9f => WINDOWS_1252.chars().nth(usize::from(byte - 0x80)).unwrap_or_default(),
+        _ => char::from(byte),
     }
-    text
 }

@@ -8,61 +8,52 @@ use crate::model::http::{HttpCheck, compact_json, find_field};
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// Parses `body` and tests its fields. The error describes the first field that certainly fails, or
-/// else the character set that leaves a field undecided.
+/// Parses `body` and tests its fields. A field that certainly fails takes precedence over one that
+/// the character set leaves undecided.
 pub(super) fn examine(
     check: &HttpCheck,
     body: &[u8],
-    charset: Option<&Charset>,
+    charset: Option<Charset>,
 ) -> Result<(), ContentError> {
     let mut text = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
     // JSON is nearly always UTF-8, so the declared character set only matters if it isn't.
-    let is_utf8 = std::str::from_utf8(text).is_ok();
-    let undecoded = charset.filter(|charset| !is_utf8 && !charset.is_decoded());
-    let decoded;
-    if !is_utf8 && charset.is_some_and(|charset| *charset != Charset::Utf8) {
+    let actual = charset.filter(|_| std::str::from_utf8(text).is_err()).unwrap_or(Charset::Utf8);
+    let decoded: String;
+    if actual != Charset::Utf8 {
         // For character sets other than Latin-1, this garbles the text but preserves its ASCII.
-        decoded = decode_latin1(text);
+        decoded = text.iter().copied().map(decode_latin1).collect();
         text = decoded.as_bytes();
     }
 
-    let document = match (json::parse(text), charset) {
-        (Ok(document), _) => document,
-        (Err(error), _) if error.is_too_deep() => {
-            return Err(unknown(&format!("its JSON is {error}")));
-        }
-        (Err(_), Some(charset @ Charset::Other(_))) => return Err(unreadable(check, charset)),
+    let is_garbled = matches!(actual, Charset::AsciiCompatible | Charset::Unreadable);
+
+    let document = json::parse(text).map_err(|error| {
         // The second byte of an East Asian character can look like a backslash.
-        (Err(_), Some(charset)) if undecoded.is_some() && starts_like_json(text) => {
-            return Err(unreadable(check, charset));
+        let may_be_json = is_garbled && matches!(text.trim_ascii_start(), [b'{' | b'[', ..]);
+        if error.is_too_deep() {
+            unknown(&format!("its JSON is {error}"))
+        } else if may_be_json || charset == Some(Charset::Unreadable) {
+            unreadable()
+        } else {
+            down("json: the body is not JSON".to_string())
         }
-        (Err(_), _) => return Err(down("json: the body is not JSON".to_string())),
-    };
+    })?;
 
-    let mut obstacle = None;
-    let mut test = |path: &str, expected: &str, is_met: &dyn Fn(Option<Value<'_>>) -> bool| {
-        let found = find_field(document, path);
-        if undecoded.is_some() && !(path.is_ascii() && expected.is_ascii()) {
-            obstacle = undecoded;
-        } else if !is_met(found) {
-            let actual = describe_value(check, found);
-            return Err(down(format!("json: {path} is {actual}, expected {expected}")));
-        }
-        Ok(())
-    };
-    for field in &check.json {
-        test(&field.path, &field.expected, &|found| found.is_some_and(|it| field.accepts(it)))?;
-    }
-    for field in &check.json_tests {
-        for one in &field.tests {
-            test(&field.path, &one.to_string(), &|found| one.accepts(found))?;
+    let mut outcome = Ok(());
+    for test in check.json.iter().chain(&check.json_tests) {
+        let found = find_field(document, &test.path);
+        if is_garbled && !(test.path.is_ascii() && test.operand.is_ascii()) {
+            outcome = Err(unreadable());
+        } else if !test.accepts(found) {
+            let value = describe_value(check, found);
+            return Err(down(format!(
+                "json: {} is {value}, expected {}",
+                test.path,
+                test.expectation()
+            )));
         }
     }
-    obstacle.map_or(Ok(()), |charset| Err(unreadable(check, charset)))
-}
-
-fn starts_like_json(text: &[u8]) -> bool {
-    matches!(text.trim_ascii_start(), [b'{' | b'[', ..])
+    outcome
 }
 
 fn describe_value(check: &HttpCheck, found: Option<Value<'_>>) -> String {

@@ -49,8 +49,8 @@ fn unknown(problem: &str) -> ContentError {
     ContentError::Unmet(Failure { why: FailureKind::Unsupported, text })
 }
 
-fn unreadable(check: &HttpCheck, charset: &Charset) -> ContentError {
-    unknown(&format!("its character set is {}", check.redact(charset.name())))
+fn unreadable() -> ContentError {
+    unknown("its character set is neither UTF-8 nor Latin-1")
 }
 
 fn too_large(limit: usize) -> ContentError {
@@ -60,33 +60,47 @@ fn too_large(limit: usize) -> ContentError {
 /// Searches a response body for a string, in every character encoding that the body might use.
 struct TextSearch<'a> {
     text: &'a str,
-    encodings: Vec<StreamSearch>,
+    utf8: StreamSearch,
+    /// The search for the Latin-1 form of the text, if that is another one and the body may use it.
+    latin1: Option<StreamSearch>,
+    /// Validates a body without a declared character set, if the text has no Latin-1 form.
+    validator: Option<Utf8Validator>,
 }
 
 impl<'a> TextSearch<'a> {
-    fn new(text: &'a str, charset: Option<&Charset>) -> TextSearch<'a> {
+    fn new(text: &'a str, declared: Option<Charset>) -> TextSearch<'a> {
         // Always search for the UTF-8 encoding too, because many servers declare Latin-1 regardless
         // of the real encoding.
-        let mut encodings = vec![StreamSearch::new(text.into())];
-        if !text.is_ascii() && matches!(charset, None | Some(Charset::Latin1)) {
-            encodings.extend(encode_latin1(text).map(StreamSearch::new));
+        let utf8 = StreamSearch::new(text.into());
+        let mut search = TextSearch { text, utf8, latin1: None, validator: None };
+        if !text.is_ascii() && matches!(declared, None | Some(Charset::Latin1)) {
+            search.latin1 = encode_latin1(text).map(StreamSearch::new);
+            search.validator = search.latin1.is_none().then(Utf8Validator::default);
         }
-        TextSearch { text, encodings }
+        search
     }
 
     fn feed(&mut self, piece: &[u8]) {
-        for search in &mut self.encodings {
-            search.feed(piece);
+        self.utf8.feed(piece);
+        if let Some(latin1) = &mut self.latin1 {
+            latin1.feed(piece);
+        }
+        if let Some(validator) = &mut self.validator {
+            validator.feed(piece);
         }
     }
 
     fn is_found(&self) -> bool {
-        self.encodings.iter().any(StreamSearch::is_found)
+        self.utf8.is_found() || self.latin1.as_ref().is_some_and(StreamSearch::is_found)
     }
 
-    /// Returns the body's character set if the search could have missed the text in it.
-    fn obstacle<'c>(&self, charset: Option<&'c Charset>) -> Option<&'c Charset> {
-        charset.filter(|charset| !self.is_found() && !charset.can_search(self.text))
+    /// Returns whether the text is certainly not in the body, which is in `charset` if that is known.
+    fn is_absent(&self, charset: Option<Charset>) -> bool {
+        let is_readable = match charset {
+            Some(charset) => charset.can_search(self.text),
+            None => self.validator.as_ref().is_none_or(Utf8Validator::is_valid),
+        };
+        is_readable && !self.is_found()
     }
 }
 
@@ -112,15 +126,11 @@ pub(super) fn examine<S: BufRead>(
         }
     }
 
-    let declared = response.headers.get("content-type").and_then(Charset::from_parameter);
-    let mut required = check.body.as_deref().map(|text| TextSearch::new(text, declared.as_ref()));
-    let mut forbidden =
-        check.body_absent.as_deref().map(|text| TextSearch::new(text, declared.as_ref()));
+    let content_type = response.headers.get("content-type").unwrap_or_default();
+    let declared = Charset::named_after("charset=", content_type);
+    let mut required = check.body.as_deref().map(|text| TextSearch::new(text, declared));
+    let mut forbidden = check.body_absent.as_deref().map(|text| TextSearch::new(text, declared));
     let mut len = 0;
-    // A body without a declared character set is searched as UTF-8 and Latin-1. If the forbidden text
-    // has no Latin-1 form, its absence therefore proves something only in valid UTF-8.
-    let needs_utf8 = check.body_absent.as_deref().is_some_and(|text| encode_latin1(text).is_none());
-    let mut utf8 = needs_utf8.then(Utf8Validator::default);
 
     let mut body = response.body()?;
     loop {
@@ -132,9 +142,6 @@ pub(super) fn examine<S: BufRead>(
         buffered.append(piece).map_err(ContentError::NoRoom)?;
         for search in required.iter_mut().chain(&mut forbidden) {
             search.feed(piece);
-        }
-        if let Some(utf8) = &mut utf8 {
-            utf8.feed(piece);
         }
         match &forbidden {
             Some(search) if search.is_found() => {
@@ -150,27 +157,24 @@ pub(super) fn examine<S: BufRead>(
 
     let buffered = buffered.bytes();
     let start = &buffered[..buffered.len().min(DECLARATION_BYTES_MAX)];
-    let charset = Charset::from_byte_order_mark(start)
-        .or(declared)
-        .or_else(|| Charset::from_document(start))
-        .or_else(|| response.headers.list("content-encoding").find_map(Charset::from_coding));
-    let charset = charset.as_ref();
+    let charset = Charset::of_body(start, declared)
+        .or_else(|| response.headers.list("content-encoding").find_map(coding_as_charset));
 
     // A certain failure takes precedence over an undecided search.
-    if let Some(search) = &required {
-        if !search.is_found() && search.obstacle(charset).is_none() {
-            let text = brief_text(search.text, "\"");
-            return Err(down(format!("body: {text} not found in {}", pluralize(len, "byte"))));
-        }
+    if let Some(search) = required.as_ref().filter(|search| search.is_absent(charset)) {
+        let text = brief_text(search.text, "\"");
+        return Err(down(format!("body: {text} not found in {}", pluralize(len, "byte"))));
     }
     if has_json {
         json_body::examine(check, buffered, charset)?;
     }
-    if charset.is_none() && utf8.is_some_and(|utf8| !utf8.is_valid()) {
-        return Err(unknown("it isn't UTF-8, and declares no character set"));
-    }
-    let obstacle = required.iter().chain(&forbidden).find_map(|search| search.obstacle(charset));
-    obstacle.map_or(Ok(()), |charset| Err(unreadable(check, charset)))
+    let is_decided = required.is_none_or(|search| search.is_found())
+        && forbidden.is_none_or(|search| search.is_absent(charset));
+    if is_decided { Ok(()) } else { Err(unreadable()) }
+}
+
+fn coding_as_charset(coding: &[u8]) -> Option<Charset> {
+    Charset::named_after("", coding).filter(|charset| *charset != Charset::Unreadable)
 }
 
 fn require_uncompressed(check: &HttpCheck, headers: &Headers) -> Result<(), ContentError> {
@@ -181,7 +185,7 @@ fn require_uncompressed(check: &HttpCheck, headers: &Headers) -> Result<(), Cont
 
     for coding in headers.list("content-encoding").chain(headers.list("transfer-encoding")) {
         let is_plain = UNCOMPRESSED.iter().any(|name| coding.eq_ignore_ascii_case(name.as_bytes()));
-        if !is_plain && Charset::from_coding(coding).is_none() {
+        if !is_plain && coding_as_charset(coding).is_none() {
             let coding = brief_text(&check.redact(&String::from_utf8_lossy(coding)), "");
             return Err(unknown(&format!("it is compressed with {coding}")));
         }

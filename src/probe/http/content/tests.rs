@@ -31,7 +31,8 @@ fn text_is_searched_in_the_character_set_of_the_page() {
     let koi8 = "Content-Type: text/html; charset=KOI8-R";
     let price = r#""body": "für 5 €""#;
     let no_error = r#""body_absent": "Störung""#;
-    let unreadable = "unsupported: can't check the body: its character set is koi8-r";
+    let unreadable =
+        "unsupported: can't check the body: its character set is neither UTF-8 nor Latin-1";
     for (options, header, body, expected) in [
         (price, utf8, "nur für 5 €".as_bytes(), "up"),
         (price, latin1, b"f\xfcr 5 \x80", "up"),
@@ -53,12 +54,14 @@ fn text_is_searched_in_the_character_set_of_the_page() {
             b"\x1f\x8b",
             "unsupported: can't check the body: it is compressed with gzip",
         ),
+        (price, "A: b", b"\xff\xfef\0", unreadable),
         (
             price,
             "A: b",
-            b"\xff\xfef\0",
-            "unsupported: can't check the body: its character set is utf-16",
+            b"<meta charset=latin1>f\xfcr",
+            "mismatch: body: \"für 5 €\" not found in 24 bytes",
         ),
+        (r#""body": "Да""#, "A: b", b"\xc4\xe0", unreadable),
     ] {
         assert_eq!(outcome(options, header, body), expected, "{options} {header} {body:?}");
     }
@@ -116,6 +119,15 @@ fn text_is_not_taken_for_absent_from_a_page_in_an_undeclared_character_set() {
         ("Сбой", "Content-Type: text/html; charset=utf-8", b"stray \xff byte", "up"),
         ("Störung", "A: b", b"sch\xf6n", "up"),
         ("error", "A: b", windows_1251, "up"),
+        ("Да", "A: b", b"\xc4\xe0", "unsupported"),
+        ("error", "A: b", b"\xff\xfee\0r\0r\0o\0r\0", "unsupported"),
+        ("error", "Content-Type: text/plain; charset=UTF-16BE", b"\0e\0r\0r\0o\0r", "unsupported"),
+        (
+            "error",
+            "Content-Type: text/plain; charset=IBM037",
+            b"\x85\x99\x99\x96\x99",
+            "unsupported",
+        ),
     ] {
         let found = outcome(&format!(r#""body_absent": "{text}""#), header, body);
         assert!(found.starts_with(expected), "{text} in {body:?}: {found}");
