@@ -5,7 +5,7 @@ use std::fs;
 use std::time::Duration;
 
 use tcpmon::sys::clock;
-use tcpmon::testing::{files, format_count};
+use tcpmon::testing::format_count;
 
 use crate::fake::Waiting;
 use crate::manager::{age, fill, run, serve, targets};
@@ -37,8 +37,6 @@ pub fn edits(_: &Dir, table: &mut Table) {
         for _ in 0..9 {
             for (text, least) in [&unedited, &edited].into_iter().zip(&mut least) {
                 fs::write(&path, text).expect("write the catalogue");
-                // The manager would restore the previous run's edits from this copy.
-                files::remove(&data.join("fleet.superseded")).expect("remove the copy");
                 for (least, measured) in least.iter_mut().zip(measure(&dir)) {
                     *least = measured.min(*least);
                 }

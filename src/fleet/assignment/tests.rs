@@ -281,8 +281,7 @@ fn a_trial_cannot_make_a_target_down() {
     play.fleet.targets[0].name = "files".parse().unwrap();
     play.fleet.update_catalogue(Wall(30));
 
-    let catalogue =
-        super::super::catalogue::tests::load(&play.fleet.catalogue.to_files(), Wall(40));
+    let catalogue = super::super::catalogue::tests::load(&play.fleet.catalogue.to_text(), Wall(40));
     let rules = &catalogue.listed(&play.fleet.targets[0].name).unwrap().rules;
     let quorums = [15, 25, 35].map(|at| rules.at(Wall(at)).down_when);
     assert_eq!(quorums, [DownWhen::Never, DownWhen::Any, DownWhen::Any]);

@@ -157,35 +157,6 @@ pub(super) struct Traits {
     pub is_paused: bool,
 }
 
-impl Traits {
-    /// Returns whether any field is set that release 0.3.0 doesn't know. Every field is listed, so
-    /// that a new one can't be overlooked.
-    pub fn has_newer_keys(&self) -> bool {
-        let Traits {
-            group: _,
-            agents: _,
-            is_heartbeat: _,
-            want: _,
-            check: _,
-            depends_on: _,
-            tags: _,
-            was: _,
-            settings,
-            is_derived,
-            is_trial,
-            title,
-            goal,
-            is_paused,
-        } = self;
-        *is_derived
-            || *is_trial
-            || *is_paused
-            || title.is_some()
-            || goal.is_some()
-            || settings.needs_line.is_some()
-    }
-}
-
 #[derive(Default)]
 pub(super) struct TraitsInterner {
     known: HashSet<Arc<Traits>>,
@@ -409,27 +380,5 @@ impl Members for Maintenance {
             window.clock = Zone::from_posix_rule(zone);
         }
         Ok(window)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn any_one_newer_key_is_enough_to_need_the_supplement() {
-        let old = Traits { is_heartbeat: true, check: 7, ..Traits::default() };
-        assert!(!old.has_newer_keys());
-        let settings = Settings { needs_line: Some(false), ..Settings::default() };
-        for traits in [
-            Traits { is_derived: true, ..old.clone() },
-            Traits { is_trial: true, ..old.clone() },
-            Traits { is_paused: true, ..old.clone() },
-            Traits { title: Some("Shop".into()), ..old.clone() },
-            Traits { goal: Some(TargetGoal::Own("99".parse().unwrap())), ..old.clone() },
-            Traits { settings, ..old },
-        ] {
-            assert!(traits.has_newer_keys(), "{traits:?}");
-        }
     }
 }

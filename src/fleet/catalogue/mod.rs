@@ -21,8 +21,8 @@ mod identify;
 mod matcher;
 mod migrate;
 mod revisions;
+mod side_files;
 mod stored;
-mod superseded;
 mod target;
 mod terms;
 mod update;
@@ -47,7 +47,6 @@ pub use build::former_name;
 pub use entry::TargetId;
 pub use matcher::{AgentNames, Match, Matcher, Probing};
 pub use revisions::RevisionKind;
-pub use stored::CatalogueFiles;
 pub use target::CatalogueTarget;
 pub use windows::{MaintenancePeriod, Occurrences};
 

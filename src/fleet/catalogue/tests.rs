@@ -9,7 +9,7 @@ use crate::base::time_zone::Month;
 use crate::base::units::{format_utc, parse_utc};
 use crate::fleet::{KeyRule, parse_fleet};
 use crate::model::record::{Body, Record, SkipReason};
-use crate::model::{Epoch, Rules, TargetGoal};
+use crate::model::{Epoch, Rules};
 use crate::sys::clock::simulated::SeededRng;
 
 const NOW: Wall = Wall(1_000_000);
@@ -56,24 +56,20 @@ fn fleet(text: &str) -> Fleet {
 
 /// Saves and loads a catalogue, as a restart does.
 fn reloaded(catalogue: &Catalogue, now: Wall) -> Arc<Catalogue> {
-    let loaded = load(&catalogue.to_files(), now);
+    let loaded = load(&catalogue.to_text(), now);
     assert_eq!(*loaded, *catalogue);
     loaded
 }
 
-pub fn load(files: &CatalogueFiles<String>, now: Wall) -> Arc<Catalogue> {
-    let files =
-        CatalogueFiles { main: files.main.as_bytes(), supplement: files.supplement.as_bytes() };
-    let (loaded, damaged) = Catalogue::parse(files, now, |_| None);
-    assert_eq!(damaged, CatalogueFiles::default());
+pub fn load(text: &str, now: Wall) -> Arc<Catalogue> {
+    let (loaded, damaged) = Catalogue::parse([None, None, Some(text.into())], now, |_| None);
+    assert_eq!(damaged, 0);
     Arc::new(loaded)
 }
 
-/// Parses `main` without a supplement, and returns the number of damaged lines.
+/// Parses `main` without side files, and returns the number of damaged lines.
 fn parse_main(main: &[u8]) -> (Catalogue, usize) {
-    let files = CatalogueFiles { main, supplement: &[] };
-    let (catalogue, damaged) = Catalogue::parse(files, NOW, |_| None);
-    (catalogue, damaged.main)
+    Catalogue::parse([None, None, Some(main.into())], NOW, |_| None)
 }
 
 #[test]
@@ -91,7 +87,7 @@ fn targets_with_the_same_traits_keep_their_own_fields_when_loaded() {
     .concat();
     let text = valid.clone() + &line(u64::MAX, 4, "d:4", r#","group":"x""#);
     let (loaded, damaged) = parse_main(text.as_bytes());
-    assert_eq!((loaded.to_files().main, damaged), (valid, 1));
+    assert_eq!((loaded.to_text(), damaged), (valid, 1));
 }
 
 pub(super) fn catalogue(fleets: &[&str]) -> Arc<Catalogue> {
@@ -488,7 +484,7 @@ fn any_damage_leaves_a_catalogue_that_can_describe_the_fleet() {
     let whole =
         catalogue(&["a 1 group=g, b 2 group=g", "b 2 group=h", "d 5 group=h", "d 5 was=b", last]);
     let text =
-        whole.forgetting(&["group:g".parse().unwrap()], &[name("pi")], Wall(6_000)).to_files().main;
+        whole.forgetting(&["group:g".parse().unwrap()], &[name("pi")], Wall(6_000)).to_text();
     let mut dice = SeededRng::new(1);
     for _ in 0..500 {
         let mut lines: Vec<Vec<u8>> = text.lines().map(Vec::from).collect();
@@ -589,7 +585,7 @@ fn a_window_keeps_its_latest_title_after_its_removal() {
     let periods = catalogue.occurrences(Span::ALL, 10).of(catalogue.get(&name("a")).unwrap());
     let found: Vec<_> = periods.iter().map(|of| (of.entered, of.window.title.as_deref())).collect();
     assert_eq!(found, [(Wall(0), Some("Updates"))]);
-    assert!(!catalogue.pruned(NOW, NOW).unwrap().to_files().supplement.contains("Upd"));
+    assert!(!catalogue.pruned(NOW, NOW).unwrap().to_text().contains("Upd"));
 }
 
 #[test]
@@ -645,34 +641,11 @@ fn revisions(catalogue: &Catalogue, group: &str) -> Vec<(u64, RevisionKind)> {
 
 #[test]
 fn the_time_before_the_first_terms_belongs_to_an_earlier_release() {
-    let mut files = catalogue(&["a 1"]).to_files();
-    assert!(!load(&files, NOW).predates_terms(Wall(2_000)));
-    files.supplement.clear();
-    let upgraded = load(&files, NOW).updated(&fleet("a 1"), Wall(5_000));
+    let text = catalogue(&["a 1"]).to_text();
+    assert!(!load(&text, NOW).predates_terms(Wall(2_000)));
+    let older: String = text.split_inclusive('\n').filter(|line| !line.contains("terms")).collect();
+    let upgraded = load(&older, NOW).updated(&fleet("a 1"), Wall(5_000));
     assert!(upgraded.predates_terms(Wall(4_999)) && !upgraded.predates_terms(Wall(5_000)));
-}
-
-#[test]
-fn what_the_previous_release_drops_from_the_main_file_is_restored() {
-    let edits = [
-        r#"a 1 group=g paused=true title=T goal=5;"groups":[{"name":"g","goal":99,"zone":"<+09>-9"}]"#,
-        &format!("a 1 group=g{}", window("a", 1, 9, r#","title":"Updates""#)),
-        "b 1 group=g, c 2",
-    ];
-    let mut files = catalogue(&edits[..2]).to_files();
-    assert!(!files.main.contains("terms") && !files.main.contains("window title"));
-
-    // The previous release records the last edit, and saves only the keys that it knows.
-    let expected = catalogue(&edits);
-    files.main = expected.to_files().main.replace(r#","paused":true,"goal":5,"title":"T""#, "");
-    assert_ne!(files.main, expected.to_files().main);
-    let restored = load(&files, NOW);
-    assert_eq!(restored, expected);
-    let target = restored.get(&name("b")).unwrap();
-    assert_eq!(
-        restored.goal(target, Some(&name("g")), Wall(0)),
-        Some(TargetGoal::Own("5".parse().unwrap()))
-    );
 }
 
 #[test]

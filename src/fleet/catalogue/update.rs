@@ -261,12 +261,28 @@ impl Catalogue {
     /// or `None` if there is nothing to remove.
     pub fn pruned(&self, horizon: Wall, now: Wall) -> Option<Catalogue> {
         let old_count = dates(&self.entries, now).partition_point(|at| *at < horizon);
-        let (needed, obsolete) = split_obsolete(&self.entries[..old_count]);
-        if obsolete.is_empty() {
+        let mut superseded = HashSet::new();
+        let mut entries = Vec::new();
+        for entry in self.entries[..old_count].iter().rev() {
+            // Only the newest entry about each item is needed, and not even that if it records a removal.
+            let is_needed = match subject(&entry.change) {
+                Some((Subject::WindowTitle(number), _))
+                    if superseded.contains(&Subject::Window(number)) =>
+                {
+                    false
+                }
+                Some((subject, exists)) => superseded.insert(subject) && exists,
+                None => true,
+            };
+            if is_needed {
+                entries.push(entry);
+            }
+        }
+        if entries.len() == old_count {
             return None;
         }
-        let mut entries: Vec<Entry> = needed.into_iter().cloned().collect();
-        entries.extend_from_slice(&self.entries[old_count..]);
+        let entries =
+            entries.into_iter().rev().chain(&self.entries[old_count..]).cloned().collect();
         Some(Catalogue::build(entries, now))
     }
 
@@ -297,25 +313,6 @@ impl Catalogue {
         }
         catalogue
     }
-}
-
-/// Divides `entries` into those that describe the fleet after the last one, and the obsolete ones.
-pub(super) fn split_obsolete(entries: &[Entry]) -> (Vec<&Entry>, Vec<&Entry>) {
-    let mut superseded = HashSet::new();
-    // Only the newest entry about each item is needed, and not even that if it records a removal.
-    let (mut needed, mut obsolete): (Vec<_>, Vec<_>) =
-        entries.iter().rev().partition(|entry| match subject(&entry.change) {
-            Some((Subject::WindowTitle(number), _))
-                if superseded.contains(&Subject::Window(number)) =>
-            {
-                false
-            }
-            Some((subject, exists)) => superseded.insert(subject) && exists,
-            None => true,
-        });
-    needed.reverse();
-    obsolete.reverse();
-    (needed, obsolete)
 }
 
 /// Returns the target, group or other item that `change` applies to, and whether that item exists

@@ -19,7 +19,7 @@ use crate::base::units::format_size;
 use crate::base::{hint, memory, text};
 use crate::config::{FLEET_BYTES_MAX, Problem, Problems, locate_problems};
 use crate::fleet::edit::describe_problem;
-use crate::fleet::{Catalogue, CatalogueFiles, Fleet, KeyRule, WrittenSecrets, parse_fleet};
+use crate::fleet::{Catalogue, Fleet, KeyRule, WrittenSecrets, parse_fleet};
 use crate::model::Wall;
 use crate::model::maintenance::Maintenance;
 use crate::sys::files::zoneinfo::ZoneLoader;
@@ -64,17 +64,11 @@ const LISTED_ENTRIES_MAX: usize = 8;
 /// The path suffix of the directory that holds the installed service's fleet file.
 const SERVICE_CONFIG_DIR: &str = "etc/tcpmon";
 
-/// The file in the data directory that holds the catalogue.
-const CATALOGUE_FILE: &str = "fleet.catalogue";
-/// The file that holds the parts of the catalogue that would not survive a rollback.
-const SUPPLEMENT_FILE: &str = "fleet.supplement";
-/// The file that holds a copy of the entries that a rollback could prune, although the archive needs them.
-const SUPERSEDED_FILE: &str = "fleet.superseded";
 /// Maximum size of the catalogue file (the history of changes to the fleet). This is enough for
 /// about four million changes.
 const CATALOGUE_BYTES_MAX: usize = 512 << 20;
-/// The file in which earlier releases stored the fleet's edits. It is never modified, but such
-/// a release extends it after a rollback.
+/// The file in which earlier releases stored the fleet's edits. It is never modified, but may
+/// be newer than the catalogue if such a release has run since.
 const EDITS_FILE: &str = "fleet.edits";
 const EDITS_BYTES_MAX: usize = 32 << 20;
 
@@ -447,9 +441,14 @@ pub enum CatalogueSource {
 /// Fails if a file exists but can't be read, because continuing would overwrite the history in that
 /// file.
 pub fn attach_catalogue(fleet: &mut Fleet, data: &Path, now: Wall) -> Result<CatalogueSource> {
-    let (mut catalogue, damaged) = read_catalogue(data, now)?;
-    let mut source = match damaged.main + damaged.supplement {
-        0 if catalogue.is_empty() => CatalogueSource::Created,
+    // A manager deletes the side files only after it has merged them, so they are read first.
+    let [supplement, superseded, main] = catalogue_files(data).map(|file| file.read_bytes());
+    let contents = [supplement?, superseded?, main?];
+    let has_side_files = contents[..2].iter().any(Option::is_some);
+    let mut loader = ZoneLoader::default();
+    let (mut catalogue, damaged) = Catalogue::parse(contents, now, |name| loader.load(name).ok());
+    let mut source = match damaged {
+        0 if catalogue.is_empty() || has_side_files => CatalogueSource::Created,
         0 => CatalogueSource::File,
         lines => CatalogueSource::DamagedFile(lines),
     };
@@ -463,7 +462,6 @@ pub fn attach_catalogue(fleet: &mut Fleet, data: &Path, now: Wall) -> Result<Cat
         let copy = files::read_bounded(&copy_path(data), FLEET_BYTES_MAX).ok();
         let applied = copy.and_then(|copy| parse_fleet(&copy, KeyRule::Waived).ok());
         let applied = applied.as_ref().unwrap_or(fleet);
-        let mut loader = ZoneLoader::default();
         // Ignore errors. If the time zone file of a maintenance window no longer exists, the window
         // is interpreted in UTC.
         let load_zone = |window: &mut Maintenance| _ = load_window_zone(window, &mut loader);
@@ -480,29 +478,6 @@ pub fn attach_catalogue(fleet: &mut Fleet, data: &Path, now: Wall) -> Result<Cat
     Ok(source)
 }
 
-/// Reads the catalogue, and counts the damaged lines in each of its files.
-fn read_catalogue(data: &Path, now: Wall) -> Result<(Catalogue, CatalogueFiles<usize>)> {
-    // Read the files in the opposite order to that of saving, so that the supplement is not older.
-    let paths = catalogue_files(data);
-    let superseded = catalogue_file(data, SUPERSEDED_FILE).read_bytes()?.unwrap_or_default();
-    let main = paths.main.read_bytes()?;
-    let supplement = paths.supplement.read_bytes()?;
-    let contents = CatalogueFiles {
-        main: main.as_deref().unwrap_or_default(),
-        supplement: supplement.as_deref().unwrap_or_default(),
-    };
-    let mut loader = ZoneLoader::default();
-    let (catalogue, mut damaged) = Catalogue::parse(contents, now, |name| loader.load(name).ok());
-    let catalogue = catalogue.restored(&superseded, now, &mut |name| loader.load(name).ok());
-
-    // An empty file has lost at least one line.
-    let is_empty =
-        |bytes: Option<Vec<u8>>| bytes.is_some_and(|bytes| bytes.iter().all(|byte| *byte == b'\n'));
-    damaged.main += usize::from(is_empty(main));
-    damaged.supplement += usize::from(is_empty(supplement));
-    Ok((catalogue, damaged))
-}
-
 /// Returns whether a data directory contains any history, or has ever been used to load a fleet.
 fn has_been_used(data: &Path) -> bool {
     let has_records = files::list_dir(&data.join("history")).is_ok_and(|names| !names.is_empty());
@@ -510,53 +485,31 @@ fn has_been_used(data: &Path) -> bool {
     has_records || traces.iter().any(|path| files::exists(path))
 }
 
-/// Saves the catalogue. The supplement comes first, because it may be newer than the main file but
-/// not older.
+/// Saves the catalogue, and only then deletes the side files, so that a failure loses nothing.
 pub fn save_catalogue(data: &Path, catalogue: &Catalogue) -> Result<()> {
-    let CatalogueFiles { main, supplement } = catalogue_files(data);
-    let contents = catalogue.to_files();
-    if !has_content(supplement.path(), contents.supplement.as_bytes()) {
-        supplement.save_bytes(contents.supplement.as_bytes())?;
-    }
-    let saved = main.save_bytes(contents.main.as_bytes());
-    memory::release(contents.main.into_bytes());
-    saved.and_then(|()| save_superseded(data, catalogue))
+    let [supplement, superseded, main] = catalogue_files(data);
+    let text = catalogue.to_text().into_bytes();
+    let saved = main.save_bytes(&text);
+    memory::release(text);
+    saved?;
+    supplement.remove()?;
+    superseded.remove()
 }
 
-/// Updates the copy of the catalogue's superseded entries, which only an archive needs.
-pub fn save_superseded(data: &Path, catalogue: &Catalogue) -> Result<()> {
-    let file = catalogue_file(data, SUPERSEDED_FILE);
-    let has_archive = files::exists(&data.join("archive"));
-    let text = if has_archive { catalogue.superseded_text() } else { String::new() };
-    if file.read_bytes()?.unwrap_or_default() == text.as_bytes() {
-        return Ok(());
-    }
-    if text.is_empty() { file.remove() } else { file.save_bytes(text.as_bytes()) }
-}
-
-/// Backs up the catalogue's damaged files before their damaged lines are dropped. Returns the paths
-/// of the backups, as text.
-pub fn back_up_catalogue(data: &Path, now: Wall) -> Result<String> {
-    let CatalogueFiles { main, supplement } = catalogue_files(data);
-    let (_, damaged) = read_catalogue(data, now)?;
+/// Backs up the catalogue's files before their damaged lines are dropped. Returns the paths of the
+/// backups, as text.
+pub fn back_up_catalogue(data: &Path) -> Result<String> {
     let mut backups = Vec::new();
-    for (file, lines) in [(main, damaged.main), (supplement, damaged.supplement)] {
-        if lines > 0 {
-            backups.push(file.keep_copy()?.display().to_string());
-        }
+    for file in catalogue_files(data).iter().filter(|file| files::exists(file.path())) {
+        backups.push(file.keep_copy()?.display().to_string());
     }
     Ok(backups.join(" and "))
 }
 
-fn catalogue_files(data: &Path) -> CatalogueFiles<StateFile> {
-    CatalogueFiles {
-        main: catalogue_file(data, CATALOGUE_FILE),
-        supplement: catalogue_file(data, SUPPLEMENT_FILE),
-    }
-}
-
-fn catalogue_file(data: &Path, name: &str) -> StateFile {
-    StateFile::new(data.join(name), "a catalogue").with_limit(CATALOGUE_BYTES_MAX)
+/// Returns the two files in which releases up to 0.12.0 kept parts of the catalogue, and its own file.
+fn catalogue_files(data: &Path) -> [StateFile; 3] {
+    ["fleet.supplement", "fleet.superseded", "fleet.catalogue"]
+        .map(|name| StateFile::new(data.join(name), "a catalogue").with_limit(CATALOGUE_BYTES_MAX))
 }
 
 /// Saves the path and content of the fleet file in the data directory. Files that are already up to

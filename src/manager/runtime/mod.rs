@@ -166,14 +166,6 @@ impl Core {
         Arc::ptr_eq(file.saved_catalogue.as_ref()?, &fleet.catalogue).then_some(fleet)
     }
 
-    /// See [`fleet_file::save_superseded`].
-    pub fn save_superseded(&self) -> Result<()> {
-        match &lock(&self.file).saved_catalogue {
-            Some(catalogue) => fleet_file::save_superseded(self.data(), catalogue),
-            None => Ok(()),
-        }
-    }
-
     /// Reads a fleet file and applies it.
     ///
     /// # Errors
@@ -231,7 +223,7 @@ impl Core {
         match fleet_file::attach_catalogue(fleet, self.data(), self.now())? {
             CatalogueSource::File => file.saved_catalogue = Some(Arc::clone(&fleet.catalogue)),
             CatalogueSource::DamagedFile(lines) => {
-                let backup = match fleet_file::back_up_catalogue(self.data(), self.now()) {
+                let backup = match fleet_file::back_up_catalogue(self.data()) {
                     Ok(paths) => format!("a copy is in {paths}"),
                     Err(error) => error.to_string(),
                 };

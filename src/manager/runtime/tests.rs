@@ -547,3 +547,132 @@ fn a_restart_during_a_backlog_loses_none_of_its_outages() {
         assert!(matches!(ended[..], [outage] if outage.no > 0), "{agents}: {ended:?}");
     }
 }
+
+/// The catalogue as 0.12.0 left it, after one earlier release had pruned the first version of `nas`,
+/// and another had dropped its title.
+const SPLIT_CATALOGUE: [(&str, &str); 3] = [
+    (
+        "/manager/fleet.catalogue",
+        r#"{"at":1000,"entry":"started"}
+{"at":1000,"entry":"agent","name":"a","anchors":[]}
+{"at":2000,"entry":"target","id":"0000000000000001","name":"nas","address":"192.0.2.2:445","agents":["a"]}
+{"at":3000,"entry":"removed","id":"0000000000000002"}
+"#,
+    ),
+    (
+        "/manager/fleet.supplement",
+        r#"{"at":1000,"entry":"terms"}
+{"at":2000,"entry":"target","id":"0000000000000001","name":"nas","address":"192.0.2.2:445","agents":["a"],"title":"Files"}
+{"at":2000,"entry":"target","id":"0000000000000002","name":"cam","address":"[fe80::1%eth0]:80","agents":["a"]}
+"#,
+    ),
+    (
+        "/manager/fleet.superseded",
+        r#"{"at":1000,"entry":"started"}
+{"at":1000,"entry":"target","id":"0000000000000001","name":"nas","address":"192.0.2.1:445","agents":["a"]}
+"#,
+    ),
+];
+
+const MERGED_CATALOGUE: &str = r#"{"at":1000,"entry":"started"}
+{"at":1000,"entry":"target","id":"0000000000000001","name":"nas","address":"192.0.2.1:445","agents":["a"]}
+{"at":1000,"entry":"agent","name":"a","anchors":[]}
+{"at":1000,"entry":"terms"}
+{"at":2000,"entry":"target","id":"0000000000000001","name":"nas","address":"192.0.2.2:445","agents":["a"],"title":"Files"}
+{"at":2000,"entry":"target","id":"0000000000000002","name":"cam","address":"[fe80::1%eth0]:80","agents":["a"]}
+{"at":3000,"entry":"removed","id":"0000000000000002"}
+"#;
+
+/// Writes `parts`, and a fleet file that agrees with the catalogue. Returns a manager that has yet to
+/// load it.
+fn manager_with(parts: &[(&str, &str)]) -> Arc<Core> {
+    time::set_wall_at_zero(T0);
+    let core = Core::assemble(ManagerOptions::of_test(Path::new("/manager")), None).unwrap();
+    let fleet = r#"{"agents":[{"name":"a","dials_in":true}],
+        "targets":[{"name":"nas","address":"192.0.2.2:445","agents":["a"],"title":"Files"}]}"#;
+    for (path, text) in parts.iter().chain([&("/fleet.json", fleet)]) {
+        files::replace(path.as_ref(), text.as_bytes()).unwrap();
+    }
+    core
+}
+
+/// Returns the catalogue as a command reads it.
+fn catalogue_of_command() -> String {
+    let mut fleet = Fleet::default();
+    fleet_file::attach_catalogue(&mut fleet, "/manager".as_ref(), Wall(T0 as u64)).unwrap();
+    fleet.catalogue.to_text()
+}
+
+/// Returns which of the catalogue's three files exist.
+fn catalogue_parts() -> [bool; 3] {
+    SPLIT_CATALOGUE.map(|(path, _)| files::exists(path.as_ref()))
+}
+
+#[test]
+fn the_catalogue_is_merged_once_wherever_the_disk_fails_or_the_power_is_cut() {
+    use disk::Failing::{Broken, ReadOnly, Taken};
+    let data = Path::new("/manager");
+    let mut dice = time::SeededRng::new(1);
+    let mut states = std::collections::BTreeSet::new();
+    for failing in [Taken, Broken, ReadOnly] {
+        for (step, cuts_power) in (0..30).flat_map(|step| [(step, false), (step, true)]) {
+            let case = format!("{failing:?} at step {step}, power cut: {cuts_power}");
+            let (_time, _disk) = (time::start(1), disk::start());
+            let mut core = manager_with(&SPLIT_CATALOGUE);
+            disk::with(|disk| disk.fail(data, Some((step, failing))));
+            _ = core.load("/fleet.json".as_ref());
+            disk::with(|disk| disk.fail(data, None));
+            if cuts_power {
+                disk::with(|disk| disk.cut_power(data, &mut dice));
+                core = manager_with(&[]);
+            }
+            let parts = catalogue_parts();
+            assert_eq!(catalogue_of_command(), MERGED_CATALOGUE, "{case}");
+            assert_eq!(catalogue_parts(), parts, "{case}");
+            let saved = files::read_bounded(SPLIT_CATALOGUE[0].0.as_ref(), 1 << 20).unwrap();
+            states.insert((saved == MERGED_CATALOGUE.as_bytes(), parts));
+
+            if core.fleet_path().is_none() {
+                core.load("/fleet.json".as_ref()).unwrap();
+            }
+            core.run_housekeeping(1);
+            assert_eq!(catalogue_parts(), [true, false, false], "{case}");
+            assert_eq!(catalogue_of_command(), MERGED_CATALOGUE, "{case}");
+        }
+    }
+    let expected = [
+        (false, [true, true, true]),
+        (true, [true, false, false]),
+        (true, [true, false, true]),
+        (true, [true, true, true]),
+    ];
+    assert_eq!(Vec::from_iter(states), expected, "every step must have been interrupted");
+}
+
+#[test]
+fn leftover_side_files_restore_nothing_that_was_pruned_since() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    let core = manager_with(&SPLIT_CATALOGUE);
+    core.load("/fleet.json".as_ref()).unwrap();
+    core.prune_catalogue(core.now()).unwrap();
+    core.run_housekeeping(1);
+    let pruned = catalogue_of_command();
+    assert!(!pruned.contains("cam") && !pruned.contains("192.0.2.1"), "{pruned}");
+
+    manager_with(&SPLIT_CATALOGUE[1..]).load("/fleet.json".as_ref()).unwrap();
+    assert_eq!((catalogue_parts(), catalogue_of_command()), ([true, false, false], pruned));
+}
+
+#[test]
+fn a_damaged_side_file_is_kept_when_it_is_merged() {
+    for (path, intact) in &SPLIT_CATALOGUE[1..] {
+        let (_time, _disk) = (time::start(1), disk::start());
+        let damaged = format!("{intact}{{\"at\":3");
+        let core = manager_with(&[&SPLIT_CATALOGUE[..], &[(path, &damaged)]].concat());
+        core.load("/fleet.json".as_ref()).unwrap();
+        assert_eq!(catalogue_parts(), [true, false, false]);
+        assert_eq!(catalogue_of_command(), MERGED_CATALOGUE);
+        let kept = files::read_bounded(format!("{path}.bad").as_ref(), 1 << 20).unwrap();
+        assert_eq!(kept, damaged.as_bytes());
+    }
+}

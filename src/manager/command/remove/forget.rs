@@ -281,7 +281,7 @@ fn describe_outcome(
         );
     }
     text += &format!(
-        "  the names and addresses in {} and its supplements, which are needed to keep the results hidden\n  \
+        "  the names and addresses in {}, which are needed to keep the results hidden\n  \
          any copies in agents' spools, logs and export destinations, which the manager can't delete\n",
         data.join("fleet.catalogue").display()
     );

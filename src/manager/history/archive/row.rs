@@ -77,7 +77,7 @@ impl DayRow {
                 .holder(&self.target, catalogue.started())
                 .filter(|_| catalogue.predates(day.from));
         };
-        // If a rollback has pruned the settings of that time, the day must not pass to a later group.
+        // If a release before the archive has pruned the settings of that time, the day must not pass to a later group.
         let (_, group) = target.name_and_group_at(day.from);
         (target.added() < day.until || self.group.as_ref() == group).then_some(target)
     }

@@ -96,7 +96,6 @@ fn update(core: &Core, fleet: &Arc<Fleet>, duties: Duties) {
     let pass = Pass { data: core.data(), store: &core.archive, fleet, now: core.now() };
     core.report_if_failed(pass.run(&mut |change| {
         if !has_written {
-            core.report_if_failed(core.save_superseded());
             // Let retention measure the histories before the archive adds much to them.
             core.enforce_retention();
         }

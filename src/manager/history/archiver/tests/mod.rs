@@ -435,7 +435,7 @@ fn forgetting_a_group_erases_its_part_of_a_day_and_leaves_the_next_groups_report
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
-fn reports_stay_the_same_after_a_rollback_has_pruned_the_catalogue() {
+fn reports_stay_the_same_after_a_release_before_the_archive_has_pruned_the_catalogue() {
     for seed in 1..=crate::sim::runs(3) {
         let mut world = World::random(seed);
         world.edit(END, &["remove", "move"]);
@@ -443,12 +443,15 @@ fn reports_stay_the_same_after_a_rollback_has_pruned_the_catalogue() {
         data.archive();
         data.delete_records(END);
         let expected = data.json(hours(0, 72));
-        fleet_file::save_catalogue(data.path(), &data.fleet.catalogue).unwrap();
 
         let later = END.offset_by(1);
         let pruned = data.fleet.catalogue.pruned(later, later).unwrap();
-        fs::write(data.path().join("fleet.catalogue"), pruned.to_files().main).unwrap();
-        fs::write(data.path().join("fleet.supplement"), pruned.to_files().supplement).unwrap();
+        let text = pruned.to_text();
+        let (terms, main): (String, String) =
+            text.split_inclusive('\n').partition(|line| line.contains(r#""entry":"terms""#));
+        fs::write(data.path().join("fleet.catalogue"), main).unwrap();
+        fs::write(data.path().join("fleet.supplement"), terms).unwrap();
+        fs::write(data.path().join("fleet.superseded"), data.fleet.catalogue.to_text()).unwrap();
         let mut fleet = Fleet::clone(&data.fleet);
         fleet_file::attach_catalogue(&mut fleet, data.path(), later).unwrap();
         data.fleet = Arc::new(fleet.clone());
@@ -457,7 +460,7 @@ fn reports_stay_the_same_after_a_rollback_has_pruned_the_catalogue() {
         // What this release prunes stays pruned.
         fleet_file::save_catalogue(data.path(), &pruned).unwrap();
         fleet_file::attach_catalogue(&mut fleet, data.path(), later).unwrap();
-        assert_eq!(fleet.catalogue.to_files(), pruned.to_files());
+        assert_eq!(fleet.catalogue.to_text(), pruned.to_text());
     }
 }
 
