@@ -5,13 +5,15 @@
 //! changed since; only the targets that they now forbid will fail.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use crate::base::error::Result;
 use crate::base::json::{self, Field};
 use crate::base::memory;
+use crate::base::secret::Secret;
 use crate::base::units::{AddressFilter, timestamp};
 use crate::config::{self, AGENT_CONFIG_BYTES_MAX, Problem};
-use crate::model::{Id, Name, Revision, Target, Wall};
+use crate::model::{CheckKind, Id, Name, Revision, Target, Wall};
 use crate::sys::files::{self, StateFile};
 use crate::sys::log::{self, LogLimit};
 
@@ -115,23 +117,17 @@ impl ActiveConfig {
         }
         let targets =
             config::parse_agent_config(text.as_bytes(), &self.reach).map_err(problem_texts)?;
-        self.save(offered, &targets, text).map_err(|error| vec![error.to_string()])?;
+        self.save(offered, text).map_err(|error| vec![error.to_string()])?;
         self.revision = Some(offered.clone());
         self.is_empty = targets.is_empty();
         Ok(Some(targets))
     }
 
-    /// Saves a configuration. `text` is the JSON form of `targets`.
-    fn save(&self, revision: &Revision, targets: &[Target], mut text: String) -> Result<()> {
-        let mut head = revision.json();
-        // Release 0.3.0 ignores unknown keys only in this line, and must start after a rollback.
-        if let Some((without_secrets, secrets)) = config::split_secrets(targets) {
-            text = without_secrets;
-            head.insert_str(head.len() - "}".len(), &format!(",\"secrets\":{}", secrets.json()));
-        }
+    /// Saves a configuration, of which `text` is the JSON form.
+    fn save(&self, revision: &Revision, mut text: String) -> Result<()> {
         // Prepend the revision line in place, because the configuration may be large and expensive
         // to copy.
-        text.insert_str(0, &format!("{head}\n"));
+        text.insert_str(0, &(revision.json() + "\n"));
         text.push('\n');
         self.file.save_bytes(text.as_bytes())?;
         memory::release(text.into_bytes());
@@ -148,7 +144,7 @@ impl ActiveConfig {
         let saved = self.file.read_with(parse)?.filter(|(revision, _)| revision.owner == from);
         let Some((revision, targets)) = saved else { return Ok(false) };
         let revision = Revision { owner: to, owner_name: name.clone(), ..revision };
-        self.save(&revision, &targets, config::agent_config_json(&targets))?;
+        self.save(&revision, config::agent_config_json(&targets))?;
         self.revision = Some(revision);
         Ok(true)
     }
@@ -187,8 +183,15 @@ fn parse(bytes: &[u8]) -> Result<(Revision, Vec<Target>), String> {
     let revision = Revision::read(&value)?;
     let mut targets = config::parse_agent_config(text, &AddressFilter::default())
         .map_err(|problems| problem_texts(problems).join("; "))?;
-    let secrets: Option<config::HttpSecrets> = value.field("secrets")?;
-    config::restore_secrets(&mut targets, secrets.unwrap_or_default());
+    // Releases up to 0.12.0 saved the secrets of the HTTP checks in the revision line.
+    let lists: Option<Vec<Vec<String>>> = value.field("secrets")?;
+    let checks = targets.iter_mut().filter(|target| matches!(target.kind, CheckKind::Http(_)));
+    for (target, list) in checks.zip(lists.unwrap_or_default()).filter(|(_, list)| !list.is_empty())
+    {
+        if let CheckKind::Http(check) = &mut Arc::make_mut(&mut target.settings).kind {
+            Arc::make_mut(check).secrets.extend(list.into_iter().map(Secret::new));
+        }
+    }
     Ok((revision, targets))
 }
 
@@ -253,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn the_saved_configuration_has_no_key_that_the_previous_release_rejects() {
+    fn secrets_survive_a_restart_wherever_they_were_saved() {
         let fleet = br#"{"targets":["a h:1","b http://h/",
             {"name":"c","address":"h:80","script":{"preset":"http","headers":{"Accept":"${KEY}"}}}]}"#;
         let fleet = crate::fleet::parse_fleet(fleet, crate::fleet::KeyRule::Waived).unwrap();
@@ -266,8 +269,15 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let open = || ActiveConfig::open(dir.path(), AddressFilter::default());
         let taken = open().0.offer(&revision(1, 1, 1), false, text).unwrap();
-        let saved = std::fs::read_to_string(dir.path().join("config.jsonl")).unwrap();
-        assert!(!saved.lines().nth(1).unwrap().contains("\"secrets\""));
+        assert_eq!(Some(open().1), taken);
+
+        // Releases up to 0.12.0 moved them to the first line, with a list for each HTTP check.
+        let path = dir.path().join("config.jsonl");
+        let saved = std::fs::read_to_string(&path).unwrap();
+        let older = saved.replace(r#""secrets": ["hunter2"]"#, r#""secrets": []"#);
+        assert_ne!(older, saved);
+        let older = older.replacen("}\n", ",\"secrets\":[[],[\"hunter2\"]]}\n", 1);
+        std::fs::write(&path, older).unwrap();
         assert_eq!(Some(open().1), taken);
 
         let inherited = revision(2, 1, 1);

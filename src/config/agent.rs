@@ -12,11 +12,10 @@ use super::schema::{Entry, Keys, non_default_members};
 use super::script::{check_port, port_keys, read_script, script_json};
 use super::{INTERVAL, RETRIES, TARGETS_MAX, TIMEOUT};
 use crate::base::json::{self, quote};
-use crate::base::secret::Secret;
 use crate::base::time_zone::Zone;
 use crate::base::units::{AddressFilter, format_duration};
 use crate::model::heartbeat::{GRACE, SecretHash};
-use crate::model::{CheckKind, RESULTS_MAX, Recheck, SettingsInterner, Target};
+use crate::model::{RESULTS_MAX, Recheck, SettingsInterner, Target};
 
 const REQUIRED_KEYS: &[&str] = &["name", "address", "interval_ms", "timeout_ms", "retries"];
 
@@ -120,46 +119,6 @@ pub fn parse_agent_config(text: &[u8], reach: &AddressFilter) -> Result<Vec<Targ
         }
     }
     if problems.is_empty() { Ok(targets) } else { Err(problems.into_list(None)) }
-}
-
-/// The [`secrets`](crate::model::http::HttpCheck::secrets) of each HTTP check among some targets.
-pub type HttpSecrets = Vec<Vec<String>>;
-
-/// Returns the configuration for `targets` without the key `secrets`, which release 0.3.0 rejects,
-/// and the values of that key. Returns `None` if no target has it.
-pub fn split_secrets(targets: &[Target]) -> Option<(String, HttpSecrets)> {
-    let has_secrets = |target: &Target| matches!(&target.kind, CheckKind::Http(check) if !check.secrets.is_empty());
-    if !targets.iter().any(has_secrets) {
-        return None;
-    }
-    let mut targets = targets.to_vec();
-    let mut lists = Vec::new();
-    for target in targets.iter_mut().filter(|target| is_http(target)) {
-        let secrets = secrets_mut(target).map(std::mem::take).unwrap_or_default();
-        lists.push(secrets.iter().map(|secret| secret.expose().to_string()).collect());
-    }
-    Some((agent_config_json(&targets), lists))
-}
-
-/// Undoes [`split_secrets`].
-pub fn restore_secrets(targets: &mut [Target], lists: HttpSecrets) {
-    for (target, list) in targets.iter_mut().filter(|target| is_http(target)).zip(lists) {
-        if list.is_empty() {
-            continue;
-        }
-        if let Some(secrets) = secrets_mut(target) {
-            secrets.extend(list.into_iter().map(Secret::new));
-        }
-    }
-}
-
-fn is_http(target: &Target) -> bool {
-    matches!(target.kind, CheckKind::Http(_))
-}
-
-fn secrets_mut(target: &mut Target) -> Option<&mut Vec<Secret>> {
-    let CheckKind::Http(check) = &mut Arc::make_mut(&mut target.settings).kind else { return None };
-    Some(&mut Arc::make_mut(check).secrets)
 }
 
 /// Reads the `targets` list, interning each target's settings right away to limit peak memory use.

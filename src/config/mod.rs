@@ -26,7 +26,6 @@ pub mod script;
 pub mod synonyms;
 pub mod unknown_keys;
 
-pub use agent::{HttpSecrets, restore_secrets, split_secrets};
 pub use agent::{agent_config_json, parse_agent_config};
 pub use parse_context::{Problem, Problems, locate_problems, quoted, unknown_name_message};
 pub use probe_modules::{

@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use crate::base::json::{Field, Value, text_fields};
+use crate::base::json::{self, Field, Value};
 use crate::base::text::display_as;
 use crate::model::{NAME_LEN_MAX, Name, Wall};
 
@@ -106,7 +106,17 @@ impl FromStr for Pattern {
 
 display_as!(Pattern: 0);
 
-text_fields!(Pattern);
+/// Unlike the fleet file, a stored silence can have the pattern of a site.
+impl Field for Pattern {
+    fn read(value: &Value<'_>) -> Result<Pattern, String> {
+        let pattern = Pattern(value.str().unwrap_or_default().into());
+        if pattern.site().is_some() { Ok(pattern) } else { json::read_from_str(value) }
+    }
+
+    fn write(&self, out: &mut String) {
+        json::string(out, &self.0);
+    }
+}
 
 /// A target's name and optional group.
 pub type TargetAndGroup<'n> = (&'n Name, Option<&'n Name>);

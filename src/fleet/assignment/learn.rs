@@ -136,7 +136,6 @@ impl Placements {
         let roster = Roster::of(fleet);
         let mut learned = Placements {
             by_address: BTreeMap::new(),
-            pins: BTreeMap::new(),
             is_current: self.is_current,
             home: self.home.clone(),
             host: self.host.clone(),
@@ -159,13 +158,9 @@ impl Placements {
                 placement.learn(targets[0], &scouts);
             }
             placement.release_kept(&roster, &targets, &scouts);
-            if placement == *UNTRIED {
-                continue;
+            if placement != *UNTRIED {
+                learned.push(address, placement);
             }
-            if let Some(agents) = roster.pin(&targets, &placement) {
-                learned.pins.insert(address.clone(), agents);
-            }
-            learned.push(address, placement);
         }
         memory::release(keyed);
         learned
@@ -245,24 +240,6 @@ impl<'f> Roster<'f> {
             scouts.extend(seen.map(|seen| Scout { name: &agent.name, is_grouped, seen }));
         }
         scouts
-    }
-
-    /// Returns the agents to which an earlier release should restrict the `targets` at one address,
-    /// or `None` if it needn't.
-    fn pin(&self, targets: &[&FleetTarget], placement: &Placement) -> Option<Vec<Name>> {
-        let mut agents = placement.holders.clone();
-        let mut is_needed = placement.stage == Stage::Pinned;
-        for Candidate { agent, .. } in &self.candidates {
-            let name = &agent.name;
-            if placement.kept.contains(name) || placement.admits(targets[0], name, false) {
-                add_name(&mut agents, name);
-            } else {
-                is_needed = true;
-            }
-            // An earlier release reads an empty list as "only the agents that have it as an anchor".
-            is_needed |= targets.iter().any(|target| agent.anchors.contains(&target.name));
-        }
-        is_needed.then_some(agents)
     }
 }
 

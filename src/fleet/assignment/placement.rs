@@ -1,7 +1,4 @@
 //! What a manager remembers about the place of each private address.
-//!
-//! The saved form is a list of `{"address", "agents"}` objects, which release 0.3.0 applies as the
-//! `agents` of the targets at that address. It ignores the other members, and an empty list.
 
 use std::collections::{BTreeMap, HashSet};
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -155,8 +152,6 @@ pub(super) fn written_scope(target: &FleetTarget) -> Option<AddressScope> {
 pub struct Placements {
     /// Most addresses have the same placement as their neighbour, and share it.
     pub(super) by_address: BTreeMap<String, Arc<Placement>>,
-    /// The agents that an earlier release is to use for each address that not all agents probe.
-    pub(super) pins: BTreeMap<String, Vec<Name>>,
     /// Whether these rules have been applied to the fleet before.
     pub(super) is_current: bool,
     /// The placement with which an address in the manager's LAN starts. Its holders are the agents
@@ -206,8 +201,7 @@ impl Placements {
         known.or(is_private.then_some(&*UNTRIED))
     }
 
-    /// Returns the placement of a loopback address that a host holds under another spelling. Each
-    /// spelling keeps its own entry, because that is where earlier releases look for it.
+    /// Returns the placement of a loopback address that a host holds under another spelling.
     fn of_other_spelling(&self, target: &FleetTarget) -> Option<&Placement> {
         let hosts = [
             Host::Ip(Ipv4Addr::LOCALHOST.into()),
@@ -349,6 +343,7 @@ pub(super) fn add_name(names: &mut Vec<Name>, name: &Name) {
 #[derive(Default)]
 struct Saved {
     address: String,
+    /// The agents to which 0.3.0 pinned the address. They only count in an entry without a `stage`.
     agents: Vec<Name>,
     stage: Option<Stage>,
     placement: Placement,
@@ -356,7 +351,7 @@ struct Saved {
     host: Option<Placement>,
 }
 
-object_fields!(Saved: address, agents, stage, placement as inline, lans or Vec::<Cidr>::new(), host);
+object_fields!(Saved: address, agents or Vec::<Name>::new(), stage, placement as inline, lans or Vec::<Cidr>::new(), host);
 
 impl Field for Placements {
     fn read(value: &Value<'_>) -> Result<Placements, String> {
@@ -372,13 +367,8 @@ impl Field for Placements {
                 }
                 Some(stage) => Placement { stage, ..placement },
                 None if agents.is_empty() => continue,
-                None => {
-                    Placement { stage: Stage::Pinned, holders: agents.clone(), ..UNTRIED.clone() }
-                }
+                None => Placement { stage: Stage::Pinned, holders: agents, ..UNTRIED.clone() },
             };
-            if !agents.is_empty() {
-                placements.pins.insert(address.clone(), agents);
-            }
             placements.push(address, placement);
         }
         Ok(placements)
@@ -387,7 +377,6 @@ impl Field for Placements {
     fn write(&self, out: &mut String) {
         let addresses = self.by_address.iter().map(|(address, placement)| Saved {
             address: address.clone(),
-            agents: self.pins.get(address).cloned().unwrap_or_default(),
             stage: Some(placement.stage),
             placement: Placement::clone(placement),
             ..Saved::default()

@@ -292,11 +292,6 @@ fn two_places_that_have_answered_are_named() {
     let mut play = Play::new(NAS);
     assert_eq!(play.see("x+x.+"), "attic local");
     assert!(play.warnings().contains("to local, attic, and to cabin; to choose"));
-    assert!(
-        play.placements
-            .json()
-            .contains(r#""address":"192.168.1.10:445","agents":["local","attic"]"#)
-    );
 }
 
 #[test]
@@ -534,7 +529,7 @@ fn an_upgrade_keeps_the_agents_that_reach_a_target() {
 fn the_pins_of_an_earlier_release_stay() {
     let mut play = Play::upgraded(NAS, r#"[{"address": "192.168.1.10:445", "agents": ["cabin"]}]"#);
     assert_eq!(play.see("+x+++"), "cabin");
-    assert!(play.placements.json().contains(r#""agents":["cabin"]"#));
+    assert!(play.placements.json().contains(r#""stage":"pinned","holders":["cabin"]"#));
 }
 
 #[test]

@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use super::receiver::{Receiver, ReceiverState};
-use super::saved::SavedReceiver;
+use super::receiver::{Receiver, ReceiverState, SavedReceiver};
 use crate::base::error::Result;
 use crate::fleet::{Fleet, Selection};
 use crate::manager::board::BoardView;
@@ -145,8 +144,7 @@ impl Running {
         let name = &rule.name;
         let path = manager.data().join("alerts").join(format!("{name}.json"));
         let file = StateFile::new(path, "a receiver's state");
-        let mut state =
-            file.load_with_spare()?.map(|SavedReceiver(state)| state).unwrap_or_default();
+        let mut state = file.load_with_spare()?.map(SavedReceiver::into_state).unwrap_or_default();
         // If the list of outages could not be saved or was damaged, its numbers are used again. The
         // receiver must not skip those outages as already reported.
         let last_outage = manager.last_saved_outage();
@@ -242,7 +240,7 @@ impl Running {
         if *stopped {
             return;
         }
-        let result = self.file.save_with_spare(&SavedReceiver(state.clone()));
+        let result = self.file.save_with_spare(state);
         // Treat `Ok(false)` as a failure too. It means that the disk is full, and that the state
         // was written to a preallocated spare file instead.
         if result != Ok(true) {

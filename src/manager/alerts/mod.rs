@@ -9,7 +9,6 @@ mod coverage;
 pub mod dispatcher;
 pub mod receiver;
 pub mod rehearse;
-mod saved;
 
 #[cfg(test)]
 mod tests;

@@ -54,12 +54,10 @@ pub struct SiteLoss {
     pub until: Option<Wall>,
     /// When the start was announced, or the end if there is one.
     pub announced_at: Wall,
-    /// Unused, but 0.8 can't read a loss without it.
-    pub count: u64,
 }
 
-times!(SiteLoss: from, until, announced_at; agent, count);
-object_fields!(SiteLoss: agent, from, until, announced_at, count);
+times!(SiteLoss: from, until, announced_at; agent);
+object_fields!(SiteLoss: agent, from, until, announced_at);
 
 /// What has been announced about a site.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,7 +67,7 @@ pub struct SavedSite {
     pub evaluated: Option<(Epoch, u64)>,
     /// The time up to which the agent's records had been searched for finished periods.
     pub reviewed_until: Option<Wall>,
-    /// The start of the notice in `steadiness`, which is all that releases up to 0.7 know of it.
+    /// The start of the notice in `steadiness`.
     pub flapping_since: Option<Wall>,
     pub steadiness: Steadiness,
     pub vanished_alone_at: Option<Wall>,

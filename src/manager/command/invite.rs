@@ -219,8 +219,8 @@ pub const DELETE_KEYS: FileOperation = FileOperation("@delete-keys", |data, inpu
     invitations::record_revoked(data, &name, &keys).map(|()| None)
 });
 
-/// Locks out a revoked agent by storing a random key for it that nobody knows. Unlike the list of
-/// revoked keys, this also works after a rollback to release 0.3.0. It runs as the user who owns
+/// Locks out a revoked agent by storing a random key for it that nobody knows. That also keeps the
+/// manager from falling back to the default key file. It runs as the user who owns
 /// the data directory.
 pub(super) const LOCK_OUT: FileOperation = FileOperation("@lock-out", |data, name| {
     let name = String::from_utf8_lossy(name).parse::<Name>()?;

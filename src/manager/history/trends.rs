@@ -171,7 +171,7 @@ impl Trends {
         };
         trend_data.counters.rows.retain(|row, _| is_probed(row));
         let now = core.now();
-        let files = trend_data.past.files_for_rollback(core, &|past, target| {
+        let files = trend_data.past.updated_older_files(core, &|past, target| {
             past.days(target, now, &Selection::default())
         });
         let counters = trend_data.counters.clone();

@@ -204,30 +204,15 @@ object_fields!(Member: name, is_site or false, recovered_at);
 object_fields!(Silences: silences, named_at);
 object_fields!(SavedSilences: others as inline, sites or Vec::new());
 
-/// The contents of `silences.json`.
+/// The contents of `silences.json`, as any release saved it.
 #[derive(Default)]
 struct SavedSilences {
     others: Silences,
-    /// The silences of single sites, under the bare names of their agents. Releases before 0.7 would
-    /// take `agent:NAME` for damage.
+    /// Where releases up to 0.12.0 kept the silences of single sites, under the bare names of their agents.
     sites: Vec<Silence>,
 }
 
 impl SavedSilences {
-    fn new(all: &Silences) -> SavedSilences {
-        let mut saved = SavedSilences::default();
-        saved.others.named_at = all.named_at;
-        for mut silence in all.silences.iter().cloned() {
-            if let Some(agent) = silence.targets.first().and_then(Pattern::site) {
-                silence.period.targets = vec![Pattern::of_target(&agent)];
-                saved.sites.push(silence);
-            } else {
-                saved.others.silences.push(silence);
-            }
-        }
-        saved
-    }
-
     fn into_silences(mut self) -> Silences {
         for pattern in self.sites.iter_mut().flat_map(|silence| &mut silence.period.targets) {
             *pattern = Pattern::of_site(pattern.as_str());
@@ -250,7 +235,7 @@ impl Silences {
     }
 
     pub fn save(&self, data: &Path) -> Result<()> {
-        file(data).save(&SavedSilences::new(self))
+        file(data).save(self)
     }
 
     /// Updates the silences' patterns to follow renamed targets. Also deletes the silences of
@@ -1018,6 +1003,18 @@ mod tests {
         let mut silences = Silences::load(dir.path()).unwrap();
         silences.update_members(&fleet, Wall(10), |it| Some(it.name().as_str() == "printer"));
         assert_eq!(muted_in_shop(&silences, &fleet, Wall(10), Wall(10)), "pi printer till");
+    }
+
+    #[test]
+    fn the_silence_of_a_site_is_read_from_either_list() {
+        let dir = tempfile::tempdir().unwrap();
+        let text = r#"{"silences":[],"sites":[{"cause":"silence","targets":["pi"],"from":1,"until":90,"note":""}]}"#;
+        std::fs::write(file(dir.path()).path(), text).unwrap();
+        let silences = Silences::load(dir.path()).unwrap();
+        assert_eq!(silences.silences[0].targets, [Pattern::of_site("pi")]);
+        silences.save(dir.path()).unwrap();
+        assert!(!std::fs::read_to_string(file(dir.path()).path()).unwrap().contains("sites"));
+        assert_eq!(Silences::read(dir.path()), silences);
     }
 
     #[test]

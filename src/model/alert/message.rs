@@ -51,15 +51,7 @@ impl Field for Subject {
     }
 
     fn write(&self, out: &mut String) {
-        object(out, |o| {
-            o.field(self.key(), self.name());
-            // Older releases don't know these subjects, and read them as the agent or the manager.
-            match self {
-                Subject::Line(name) | Subject::Backup(name) => _ = o.field("agent", name),
-                Subject::FleetFile(name) => _ = o.field("manager", name),
-                _ => {}
-            }
-        });
+        object(out, |o| _ = o.field(self.key(), self.name()));
     }
 }
 

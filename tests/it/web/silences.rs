@@ -132,7 +132,7 @@ fn a_password_counts_only_in_requests_of_the_managers_own_pages() {
 }
 
 #[test]
-fn the_silence_of_a_site_survives_a_restart_in_a_form_that_older_releases_ignore() {
+fn the_silence_of_a_site_survives_a_restart() {
     let (site, _agent) = site("");
     let token = site.path("token");
     fs::write(&token, "0123456789abcdef\n").unwrap();
@@ -142,8 +142,6 @@ fn the_silence_of_a_site_survives_a_restart_in_a_form_that_older_releases_ignore
     post(http, &[BEARER], r#"{"target":"agent:nobody","for":"1h"}"#).status(404);
     post(http, &[BEARER], r#"{"target":"agent:attic","for":"1h"}"#).status(200);
     manager.kill();
-    let saved = fs::read_to_string(site.path("manager/silences.json")).unwrap();
-    assert!(saved.contains(r#""silences":[]"#), "{saved}");
 
     let (_manager, http) = serve(&site, &args);
     let is_muted = |path| get_with(http, path, &[BEARER]).body.contains("no alerts (silenced)");

@@ -31,7 +31,7 @@ use std::time::Duration;
 pub use self::explanation::Obstacle;
 use self::identities::Routing;
 use self::state::is_site_problem;
-pub use self::state::{Notified, ReceiverState};
+pub use self::state::{Notified, ReceiverState, SavedReceiver};
 use super::coverage::{self, AgentReview, Incident, Observer, Review};
 use crate::base::time_zone::Zone;
 use crate::fleet::{BUILT_IN, Fleet, Selection};

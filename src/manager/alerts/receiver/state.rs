@@ -179,6 +179,21 @@ object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flig
     incidents_in_flight or Vec::new(), recipients, site_problems or Vec::new(),
     opened or BTreeMap::new(), server, latest_others or Vec::new(), warnings_in_flight or Vec::new());
 
+/// A receiver's file, as any release saved it.
+pub struct SavedReceiver {
+    state: ReceiverState,
+    /// Where releases up to 0.12.0 kept a message with a cron schedule or a link-local address.
+    newer_in_flight: Option<Notification>,
+}
+
+object_fields!(SavedReceiver: state as inline, newer_in_flight);
+
+impl SavedReceiver {
+    pub fn into_state(self) -> ReceiverState {
+        ReceiverState { in_flight: self.state.in_flight.or(self.newer_in_flight), ..self.state }
+    }
+}
+
 impl ReceiverState {
     /// Clears the message in flight and records its contents as reported.
     pub(super) fn mark_delivered(&mut self, rule: &AlertRule) {
@@ -468,4 +483,24 @@ pub(super) fn covers(ongoing: TimedCondition, period: &Change) -> bool {
     let is_mild = period.subject.grade(ongoing.condition) == Some(Grade::Mild)
         || ongoing.condition == Condition::Flapping;
     is_site_problem(ongoing.condition) && !is_mild && ongoing.since < period.is.since
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::json::{Field, parse};
+
+    #[test]
+    fn an_undelivered_message_is_read_from_either_key_and_saved_under_one() {
+        let empty = ReceiverState::default().json();
+        for key in ["in_flight", "newer_in_flight"] {
+            let text = format!(
+                r#"{{"{key}":{{"id":"8f3a52c10e6d4b97","at":9,"alert":"ops","manager":"hq","events":[{{"kind":"down",
+                "target":"job","address":"heartbeat:30 2 * * *","state":"down","was":"up","since":5,"text":"","agents":[]}}]}},{}"#,
+                &empty[1..]
+            );
+            let state = SavedReceiver::read(&parse(text.as_bytes()).unwrap()).unwrap().into_state();
+            assert!(state.json().contains(r#""in_flight":{"#), "{key}");
+        }
+    }
 }

@@ -287,8 +287,7 @@ impl LostSite {
                 let from = ongoing.map_or(alert.from, |outage| outage.span.from.min(alert.from));
                 let from = lost_target::failed_since(&timeline.changes, from);
                 let agent = rows[row].agent.clone();
-                self.latest =
-                    Some(SiteLoss { agent, from, until: None, announced_at: now, count: 1 });
+                self.latest = Some(SiteLoss { agent, from, until: None, announced_at: now });
             }
             (Some(from), None) if is_regained => {
                 let span = Span { from, until: regained_at.unwrap_or(from) };

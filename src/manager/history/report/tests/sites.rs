@@ -192,7 +192,7 @@ fn a_running_manager_restores_saved_outages_whose_file_is_damaged() {
     std::fs::write(data.join("sites.json"), "{").unwrap();
     let days =
         |past: &HistoryWindow<Charts>, target: &Name| past.days(target, NOW, &Selection::default());
-    past.files_for_rollback(&core, &days).unwrap().save(data).unwrap();
+    past.updated_older_files(&core, &days).unwrap().save(data).unwrap();
     assert_eq!(site_outages(&report(), "attic"), ["line 900-800", "host 600-450"]);
 }
 

@@ -1,7 +1,8 @@
-//! The files in which releases before the archive kept a year of timelines.
+//! The files that keep a year of timelines beside the archive, in the formats that preceded it.
 //!
-//! They answer for time that has neither records nor an archived day. They keep that time however old it
-//! is, until retention deletes a later day of the archive. The rest is only a copy, for a rollback.
+//! They answer for time that has neither records nor an archived day, and keep that time however old it
+//! is, until retention deletes a later day of the archive. `days.json` also supplies the API with the
+//! days that are older than the trends. `remove --with-data` erases from the files by rewriting them.
 
 pub(super) mod days;
 mod sites;
@@ -70,7 +71,7 @@ impl OlderFiles {
         let window = Span { from: first_copied_day(now).span().from, until: now };
         let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
         HistoryWindow::<ProbeCounts>::read(core.data(), &fleet, scope, now, |_, _, _, _| {})?
-            .files_for_rollback(core, &HistoryWindow::saved_days)?
+            .updated_older_files(core, &HistoryWindow::saved_days)?
             .save(core.data())
     }
 }
@@ -92,7 +93,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     ///
     /// Fails while the files can't be read, because saving would replace them with what little the
     /// remaining records show.
-    pub fn files_for_rollback(
+    pub fn updated_older_files(
         &mut self,
         core: &Core,
         days: &dyn Fn(&Self, &Name) -> Days,

@@ -25,7 +25,7 @@ pub struct SavedSites {
     sites: Vec<SavedSite>,
     /// The time up to which the outage timelines in `sites` are complete.
     until: Wall,
-    /// These have a file of their own, because release 0.3.0 would drop them after a rollback.
+    /// The contents of `lines.json`.
     lines: Vec<SavedLine>,
 }
 
