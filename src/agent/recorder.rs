@@ -14,7 +14,7 @@ use crate::base::sort::CompactSort;
 use crate::link::protocol::{HostUptime, STALE_TARGETS_MAX, TargetNow};
 use crate::model::heartbeat::JobRun;
 use crate::model::line::LineEvidence;
-use crate::model::record::Body;
+use crate::model::record::{Body, ClockDetail};
 use crate::model::{
     Failure, INTERVAL_MIN, Mono, Name, PathState, Sample, Target, TargetAddress, Tls, Wall, micros,
     millis,
@@ -316,10 +316,8 @@ impl Recorder {
             Some(text) => table.notes.insert(target.clone(), (text.clone(), now)),
             None => table.notes.remove(target),
         };
-        let HostUptime { boot, up_ms } = uptime_at(clock::mono());
-        let body =
-            Body::Note { boot, up_ms, target: target.clone(), text: note.unwrap_or_default() };
-        self.spool.push(clock::wall(), &body);
+        let detail = ClockDetail::Note { target: target.clone(), text: note.unwrap_or_default() };
+        self.spool.push(clock::wall(), &clock_record(clock::mono(), detail));
     }
 
     /// Records a heartbeat's latest check-in, unless it was recorded recently. In a flood of
@@ -333,8 +331,8 @@ impl Recorder {
             }
         }
         table.runs.insert(target.clone(), (run, now));
-        let HostUptime { boot, up_ms } = uptime_at(clock::mono());
-        self.spool.push(clock::wall(), &Body::CheckIn { boot, up_ms, target: target.clone(), run });
+        let detail = ClockDetail::CheckIn { target: target.clone(), run };
+        self.spool.push(clock::wall(), &clock_record(clock::mono(), detail));
     }
 
     /// Writes a clock record if none has been written yet, or if the wall clock has been stepped.
@@ -343,9 +341,7 @@ impl Recorder {
         let step = i128::from(micros(CLOCK_STEP_MIN));
         if table.wall_offset.is_none_or(|recorded| (offset - recorded).abs() > step) {
             table.was_stepped |= table.wall_offset.replace(offset).is_some();
-            let HostUptime { boot, up_ms } = uptime_at(mono);
-            let body = Body::Clock { boot, up_ms };
-            self.spool.push(wall, &body);
+            self.spool.push(wall, &clock_record(mono, ClockDetail::Set));
         }
     }
 
@@ -358,9 +354,8 @@ impl Recorder {
         let wall = clock::wall();
         let mono = clock::mono();
         self.record_clock_if_stepped(table, wall, mono);
-        let HostUptime { boot, up_ms } = uptime_at(mono);
         path.unresolved = table.lookups_failed_at.map(|since| wall.before(mono.since(since)));
-        self.spool.push(wall, &Body::Path { boot, up_ms, path });
+        self.spool.push(wall, &clock_record(mono, ClockDetail::Path(path)));
         table.path = PathState { overruled: false, ..path };
         table.path_recorded_at = mono;
     }
@@ -382,8 +377,8 @@ impl Recorder {
         let wall = clock::wall();
         let mono = clock::mono();
         self.record_clock_if_stepped(&mut table, wall, mono);
-        let HostUptime { boot, up_ms } = uptime_at(mono);
-        self.spool.push(wall, &Body::Line { boot, up_ms, path: table.path, evidence });
+        self.spool
+            .push(wall, &clock_record(mono, ClockDetail::Line { path: table.path, evidence }));
     }
 
     /// Writes a clock record, which relates the wall clock to the host's uptime, even if the clock
@@ -472,6 +467,12 @@ impl Recorder {
         let table = lock(&self.table);
         table.rows.values().any(|latest| latest.target.full_address() == *address)
     }
+}
+
+/// Returns the body of a `clock` record for the time `at`.
+pub fn clock_record(at: Mono, detail: ClockDetail) -> Body {
+    let HostUptime { boot, up_ms } = uptime_at(at);
+    Body::Clock { boot, up_ms, detail }
 }
 
 /// Returns this host's boot ID and its uptime at the time `at`.

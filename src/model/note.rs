@@ -1,4 +1,4 @@
-//! The text of a [`Body::Note`](super::record::Body::Note), which qualifies a target's successful results.
+//! The text of a [`ClockDetail::Note`](super::record::ClockDetail::Note), which qualifies a target's successful results.
 
 use super::TEXT_LEN_MAX;
 use crate::base::text::truncate;

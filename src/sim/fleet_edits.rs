@@ -18,7 +18,7 @@ use crate::base::sort::CompactSort;
 use crate::manager::history::report::{Report, ReportStats, TargetReport};
 use crate::manager::history::uptime::Uptime;
 use crate::manager::history::window::Outage;
-use crate::manager::silences::SilenceRequest;
+use crate::manager::silences::{NewSilence, SilenceRequest};
 use crate::manager::simulated::SimManager;
 use crate::model::alert::{AlertEvent, Condition};
 use crate::model::maintenance::Span;
@@ -165,13 +165,14 @@ impl Run {
     fn silence(&mut self, m: usize, until: Wall) {
         let name = self.fleet.operator.name(self.fleet.dice.below(TARGETS as u64) as usize);
         let targets = vec![name.as_str().parse().expect("a name is a pattern")];
-        let silence = SilenceRequest::Silence {
+        let silence = SilenceRequest::Silence(NewSilence {
             targets,
             from: None,
             until,
             until_up: false,
             note: String::new(),
-        };
+            ..NewSilence::default()
+        });
         let request =
             if self.fleet.dice.once_in(4) { SilenceRequest::Unsilence(None) } else { silence };
         self.fleet.managers[m].program.iter().for_each(|manager| manager.mute(&request));

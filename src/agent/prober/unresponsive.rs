@@ -9,13 +9,12 @@ use super::checkpoint::{PathClock, SavedLine};
 use super::line::first_packet;
 use super::route::RouteWatch;
 use super::{PoolState, Prober, Recorder, lock};
-use crate::agent::recorder::uptime_at;
+use crate::agent::recorder::{clock_record, uptime_at};
 use crate::base::text::truncate;
 use crate::base::units::{AddressScope, Family};
 
-use crate::link::protocol::HostUptime;
 use crate::model::line::LineEvidence;
-use crate::model::record::{Body, Record};
+use crate::model::record::{Body, ClockDetail, Record};
 use crate::model::{
     FailureKind, INTERVAL_MAX, Mono, PathFault, PathState, Router, Sample, TEXT_LEN_MAX, Target,
     Wall, Want,
@@ -80,8 +79,7 @@ impl Prober {
             // record to tell whether the host has rebooted.
             for (seq, (_, sample)) in (2..).zip(pool.path.held()) {
                 if lines.is_empty() {
-                    let HostUptime { boot, up_ms } = uptime_at(clock::mono());
-                    let body = Body::Clock { boot, up_ms };
+                    let body = clock_record(clock::mono(), ClockDetail::Set);
                     Record { seq: 1, at: clock::wall(), body }.write(&mut lines);
                 }
                 // The next run can't decide the cause, so give the target the benefit of a doubt.

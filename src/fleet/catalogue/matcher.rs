@@ -22,7 +22,6 @@ use super::Catalogue;
 use super::target::{CatalogueTarget, Version};
 use crate::base::sort::CompactSort;
 use crate::base::units::HostPort;
-use crate::model::line::{LineEvidence, Trace};
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, GapReason, Record};
 use crate::model::stats::Spans;
@@ -195,13 +194,11 @@ impl Matcher {
 
         match &record.body {
             Body::Result(sample) => self.ensure_slot(&sample.target, at, recall),
-            Body::Skip { target, .. }
-            | Body::Note { target, .. }
-            | Body::CheckIn { target, .. } => self.ensure_slot(target, at, recall),
-            Body::Line {
-                evidence: LineEvidence::Trace(Trace { target: Some(target), .. }),
-                ..
-            } => self.ensure_slot(target, at, recall),
+            Body::Skip { .. } | Body::Clock { .. } => {
+                if let Some(target) = record.body.target() {
+                    self.ensure_slot(target, at, recall);
+                }
+            }
             Body::Summary { of: summaries, .. } => {
                 for summary in summaries {
                     self.ensure_slot(&summary.target, at, recall);

@@ -13,7 +13,7 @@ use crate::manager::board::{Board, LinkState, Origin};
 use crate::manager::silences::Muted;
 use crate::model::alert::{AlertEvent, Condition};
 use crate::model::line::{Hop, LineAddresses, LineEvidence, LineQuality, LineStatus, Trace};
-use crate::model::record::{Body, Record};
+use crate::model::record::{Body, ClockDetail, Record};
 use crate::model::{
     Epoch, Failure, FailureKind, Name, PathEvidence, PathFault, PathState, Phases, Router,
     RouterState, Sample, Wall,
@@ -64,14 +64,24 @@ impl Site {
 
     fn write_evidence(&mut self, second: u64, evidence: LineEvidence) {
         let path = PathState::default();
-        self.write(second, Body::Line { boot: self.boot.to_string(), up_ms: 0, path, evidence });
+        self.write(
+            second,
+            Body::Clock {
+                boot: self.boot.to_string(),
+                up_ms: 0,
+                detail: ClockDetail::Line { path, evidence },
+            },
+        );
     }
 
     fn start(&mut self, second: u64) {
         self.is_running = true;
         self.epoch = Epoch(second);
         self.write(second, Body::Start { version: String::new() });
-        self.write(second, Body::Clock { boot: self.boot.to_string(), up_ms: 5_000 });
+        self.write(
+            second,
+            Body::Clock { boot: self.boot.to_string(), up_ms: 5_000, detail: ClockDetail::Set },
+        );
         for (target, host) in
             [("nas", "192.168.1.10"), ("www", "203.0.113.10"), ("erp", "10.50.0.10")]
         {
@@ -97,7 +107,10 @@ impl Site {
     }
 
     fn write_state(&mut self, second: u64, path: PathState) {
-        self.write(second, Body::Path { boot: self.boot.to_string(), up_ms: 0, path });
+        self.write(
+            second,
+            Body::Clock { boot: self.boot.to_string(), up_ms: 0, detail: ClockDetail::Path(path) },
+        );
     }
 
     fn quality(&self) -> LineQuality {

@@ -1,10 +1,20 @@
-//! Saves what a row knows of its past, and a restart's replay of the last hour may not show.
+//! Saves what an agent's rows know of their past, and a restart's replay of the last hour may not show.
 
 use super::Board;
-use super::rows::TrustHistory;
+use super::rows::{RowState, TrustHistory};
 use crate::base::json::object_fields;
 use crate::fleet::TargetId;
 use crate::model::{Name, Wall};
+
+/// What is saved of an agent's rows. The lists differ in their keys and in the rows that they cover: a
+/// row has a state only while it is probed and decided, but keeps its memory through a pause.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct SavedRows {
+    pub states: Vec<RowState>,
+    pub memories: Vec<RowMemory>,
+}
+
+object_fields!(SavedRows: states, memories or Vec::new());
 
 /// The saved past of one of an agent's rows.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -18,9 +28,10 @@ pub struct RowMemory {
 object_fields!(RowMemory: id, reached_at, trust or TrustHistory::default());
 
 impl Board {
-    /// Returns the memories of those rows of `agent` that have any.
-    pub fn row_memories(&self, agent: &Name) -> Vec<RowMemory> {
-        let Some(agent) = self.agents.find(agent) else { return Vec::new() };
+    /// Returns what [`Board::restore_rows`] needs to restore the rows of `agent` after a restart.
+    pub fn saved_rows(&self, agent: &Name) -> SavedRows {
+        let states = self.row_states(agent);
+        let Some(agent) = self.agents.find(agent) else { return SavedRows::default() };
         let mut memories = Vec::new();
         for &no in self.rows.layout().rows_of_agent(agent) {
             let row = &self.rows[no];
@@ -36,13 +47,13 @@ impl Board {
                 }));
             }
         }
-        memories
+        SavedRows { states, memories }
     }
 
-    /// Adds the saved `memories` to what the replay of the history of `agent` has shown.
-    pub fn restore_memories(&mut self, agent: &Name, memories: &[RowMemory]) {
+    /// Adds what was `saved` at `saved_at` to what the replay of the history of `agent` has shown.
+    pub fn restore_rows(&mut self, agent: &Name, saved: &SavedRows, saved_at: Wall) {
         let Some(agent) = self.agents.find(agent) else { return };
-        for memory in memories {
+        for memory in &saved.memories {
             let target = self.catalogue.by_id(memory.id);
             let Some(row) = target.and_then(|it| self.rows.layout().row(agent, &it.label)) else {
                 continue;
@@ -52,6 +63,12 @@ impl Board {
                 row.trust.restore(memory.trust);
                 row.mark_changed();
             });
+        }
+        for state in &saved.states {
+            let target = self.catalogue.current_name(&state.target, saved_at);
+            if let Some(row) = self.rows.layout().row(agent, &target) {
+                self.rows.restore(row, state);
+            }
         }
     }
 }

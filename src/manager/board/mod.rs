@@ -76,7 +76,9 @@ pub use conditions::{SiteReach, Wording};
 pub use devices::{Devices, is_in_lan};
 pub use event::Event;
 use event::EventLog;
+#[cfg(test)]
 pub use memory::RowMemory;
+pub use memory::SavedRows;
 pub use perspective::Perspective;
 pub use restart::{Replay, StoredAgent};
 use result_flow::ResultFlow;
@@ -235,16 +237,6 @@ impl Board {
         self.rows.set_replay_start(self.agents.find(agent), since);
     }
 
-    /// Restores the state of one target as `agent` saw it at `saved_at`, before the manager
-    /// restarted.
-    pub fn restore_row(&mut self, agent: &Name, state: &RowState, saved_at: Wall) {
-        let target = self.catalogue.current_name(&state.target, saved_at);
-        let agent = self.agents.find(agent);
-        if let Some(row) = agent.and_then(|agent| self.rows.layout().row(agent, &target)) {
-            self.rows.restore(row, state);
-        }
-    }
-
     /// Returns whether older results of `agent` may have yet to arrive or to be searched for outages,
     /// so that a restart must replay them. Returns `None` while the agent is disconnected.
     pub fn has_backlog(&self, agent: &Name, now: Wall) -> Option<bool> {
@@ -253,8 +245,7 @@ impl Board {
         Some(is_waiting || agent.history.has_open_absence() || !agent.has_caught_up(now))
     }
 
-    /// Returns the state of each of `agent`'s targets, as that agent sees it. The states are saved
-    /// so that [`Board::restore_row`] can restore them after a restart.
+    /// Returns the state of each of `agent`'s targets, as that agent sees it.
     pub fn row_states(&self, agent: &Name) -> Vec<RowState> {
         let Some(agent) = self.agents.find(agent) else { return Vec::new() };
         self.rows.probed_by(agent).filter_map(LiveRow::saved_state).collect()

@@ -2,7 +2,7 @@
 
 use std::sync::MutexGuard;
 
-use super::{Board, RowMemory, RowState};
+use super::{Board, SavedRows};
 use crate::base::error::Result;
 use crate::fleet::Fleet;
 use crate::manager::evaluate::site::Verdict;
@@ -19,8 +19,7 @@ pub struct StoredAgent {
     pub last_contact: Option<Wall>,
     /// Whether the manager had noticed that it was disconnected.
     pub was_away: bool,
-    pub rows: Vec<RowState>,
-    pub memories: Vec<RowMemory>,
+    pub rows: SavedRows,
     pub saved_at: Wall,
 }
 
@@ -63,9 +62,6 @@ impl Board {
         let Some(agent) = self.agents.find(&stored.name) else { return };
         self.restore_verdicts(&stored.name, &stored.verdicts);
         self.agents.restore_contact(agent, stored.last_contact, stored.was_away);
-        self.restore_memories(&stored.name, &stored.memories);
-        for row in &stored.rows {
-            self.restore_row(&stored.name, row, stored.saved_at);
-        }
+        self.restore_rows(&stored.name, &stored.rows, stored.saved_at);
     }
 }

@@ -19,7 +19,7 @@ use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::matching::HistoryMatcher;
 use crate::manager::store::replay;
 use crate::model::maintenance::Span;
-use crate::model::record::{Body, Record};
+use crate::model::record::{Body, ClockDetail, Record};
 use crate::model::{Name, NameInterner, Wall};
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
@@ -83,7 +83,10 @@ pub(in crate::manager) fn write_records(
             };
             let at = clocks.manager_time(epoch, record.seq, record.at);
             matcher.observe(epoch, &record, at);
-            let is_about_site = matches!(record.body, Body::Line { .. } | Body::Path { .. });
+            let is_about_site = matches!(
+                record.body.detail(),
+                Some(ClockDetail::Line { .. } | ClockDetail::Path(_))
+            );
             if !window.contains(at) || (is_about_site && at < forgotten_until) {
                 return;
             }

@@ -16,8 +16,8 @@ use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::runtime::Core;
 use crate::manager::silences::titles::{resolve_current_titles, resolve_titles};
 use crate::manager::silences::{
-    Cause, DURATION_MAX, MutePeriod, SilenceRequest, list_patterns, parse_duration, parse_note,
-    resolve_silenced, select_part, site_pattern,
+    Cause, DURATION_MAX, MutePeriod, NewSilence, SilenceRequest, list_patterns, parse_duration,
+    parse_note, resolve_silenced, select_part, site_pattern,
 };
 use crate::model::maintenance::{Pattern, any_matches, selects_group};
 use crate::model::{Name, Wall};
@@ -78,7 +78,7 @@ pub fn silence(core: &Core, args: &Args) -> Result<String> {
 
     let words = resolve_current_titles(args.positionals(), &core.fleet())?;
     refuse_bare_duration(&words, &core.fleet())?;
-    let Covered { targets, whole_sites } = resolve_covered(&words, &core.fleet())?;
+    let NewSilence { targets, whole_sites, .. } = resolve_covered(&words, &core.fleet())?;
     let until_up = args.flag("--until-up");
     let duration = if until_up && !args.flag("--for") {
         DURATION_MAX
@@ -92,23 +92,16 @@ pub fn silence(core: &Core, args: &Args) -> Result<String> {
 
     let hint = unmuted_sites_hint(&targets, &core.fleet())
         + &unmuted_devices_hint(&targets, &whole_sites, core);
-    let request = SilenceRequest::Silence { targets, from, until, until_up, note };
+    let new = NewSilence { targets, whole_sites, from, until, until_up, note, zone: Some(zone) };
     let before = core.silences().entries(&core.fleet(), now);
-    let confirmation = core.mute_with(&request, "", Some(zone), &whole_sites)?;
+    let confirmation = core.mute(&SilenceRequest::Silence(new), "")?;
     core.apply_silences();
     Ok(render_change(core, args, &before, confirmation + &hint))
 }
 
-/// What the arguments of `silence` stand for.
-#[derive(Default)]
-struct Covered {
-    targets: Vec<Pattern>,
-    /// Those of the `targets` that were given as the name of a site.
-    whole_sites: Vec<Pattern>,
-}
-
-fn resolve_covered(words: &[String], fleet: &Fleet) -> Result<Covered> {
-    let mut covered = Covered::default();
+/// Returns a request with only the patterns that the arguments of `silence` stand for.
+fn resolve_covered(words: &[String], fleet: &Fleet) -> Result<NewSilence> {
+    let mut covered = NewSilence::default();
     for word in words {
         match named_site(word, fleet) {
             Some(agent) => {

@@ -18,7 +18,7 @@ use super::row::RowRecord;
 use super::site::unclassified::{Network, Unanswered};
 use crate::base::units::AddressScope;
 use crate::fleet::{Catalogue, CatalogueTarget};
-use crate::model::record::{Body, ReconstructedResults, Record};
+use crate::model::record::{Body, ClockDetail, ReconstructedResults, Record};
 use crate::model::stats::Spans;
 use crate::model::{Measurement, Mono, Name, Sample, Wall, Want};
 use crate::probe::schedule::host_no;
@@ -118,7 +118,9 @@ impl RecordRouter {
             }
             // The agent's clock has changed, so flush all buffered results, whatever their
             // timestamps. Those timestamps were taken before the change.
-            Body::Clock { .. } => self.catch_up_all(Wall::ONGOING, emit_by_name),
+            Body::Clock { detail: ClockDetail::Set, .. } => {
+                self.catch_up_all(Wall::ONGOING, emit_by_name)
+            }
             Body::Start { .. } => {
                 self.catch_up_all(at, emit_by_name);
                 return true;

@@ -11,7 +11,7 @@ use crate::fleet::{CatalogueTarget, Matcher};
 use crate::model::heartbeat::JobRun;
 use crate::model::line::{Hop, LineEvidence, Trace};
 use crate::model::note::Note;
-use crate::model::record::{Body, Record};
+use crate::model::record::{ClockDetail, Record};
 use crate::model::{Name, Sample, Wall};
 
 /// What a record shows about one row.
@@ -52,19 +52,19 @@ pub fn apply<'c, K: Copy>(
 ) -> Option<Wall> {
     let at = manager_time(record.at);
     let find = |name: &Name, at| find(matcher.target(name, at)?);
-    if let Body::Line { evidence, .. } = &record.body {
+    if let Some(ClockDetail::Line { evidence, .. }) = record.body.detail() {
         router.line_delay.apply(evidence);
     }
-    let (target, row_update) = match &record.body {
-        Body::CheckIn { target, run, .. } => {
+    let (target, row_update) = match record.body.detail() {
+        Some(ClockDetail::CheckIn { target, run }) => {
             let agent_time = run.at;
             (target, RowUpdate::CheckIn { run: run.on_manager_clock(record.at, at), agent_time })
         }
-        Body::Note { target, text, .. } => (target, RowUpdate::Note(Note::decode(text))),
-        Body::Line {
+        Some(ClockDetail::Note { target, text }) => (target, RowUpdate::Note(Note::decode(text))),
+        Some(ClockDetail::Line {
             evidence: LineEvidence::Trace(Trace { target: Some(target), hops, .. }),
             ..
-        } => (target, RowUpdate::Trace(hops)),
+        }) => (target, RowUpdate::Trace(hops)),
         _ => {
             let record = matcher.without_foreign_findings(record, judged_at);
             let delay = std::mem::take(&mut router.line_delay);

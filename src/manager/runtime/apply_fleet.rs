@@ -28,8 +28,7 @@ fn stored_agent(link: &Link, lookback: Duration, now: Wall) -> StoredAgent {
         last_contact: state.last_contact(),
         was_away: link.has_open_absence(),
         verdicts: state.verdicts,
-        rows: state.states,
-        memories: state.memories,
+        rows: state.rows,
         saved_at: state.saved,
     }
 }

@@ -80,8 +80,7 @@ impl Core {
                 files::remove(&agent_state::path(data, agent))?;
             } else if let Some(mut state) = AgentState::load_own(data, agent)? {
                 // Reading the remaining results takes the measurements of the agent's clock.
-                state.states.clear();
-                state.memories.clear();
+                state.rows = Default::default();
                 state.save(data, agent)?;
             }
         }

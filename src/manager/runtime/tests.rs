@@ -5,7 +5,7 @@ use super::*;
 use crate::agent::simulated::sample;
 use crate::manager::board::LinkState;
 use crate::manager::evaluate::clock_step::{ClockAge, ClockStep};
-use crate::manager::silences::SilenceRequest;
+use crate::manager::silences::{NewSilence, SilenceRequest};
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::replay::tests::made;
 use crate::model::alert::AlertEvent;
@@ -69,13 +69,14 @@ impl Played {
         let targets = vec!["db".parse().unwrap()];
         self.core
             .mute(
-                &SilenceRequest::Silence {
+                &SilenceRequest::Silence(NewSilence {
                     targets,
                     from: None,
                     until,
                     until_up: false,
                     note: String::new(),
-                },
+                    ..NewSilence::default()
+                }),
                 "",
             )
             .unwrap();
@@ -312,7 +313,14 @@ impl Paging {
         let targets = vec!["db".parse().unwrap()];
         let until = self.core.now().after(Duration::from_secs(86_400));
         let note = String::new();
-        let request = SilenceRequest::Silence { targets, from: None, until, until_up: false, note };
+        let request = SilenceRequest::Silence(NewSilence {
+            targets,
+            from: None,
+            until,
+            until_up: false,
+            note,
+            ..NewSilence::default()
+        });
         self.core.mute(&request, "").unwrap();
     }
 

@@ -15,20 +15,18 @@ use crate::agent::embedded::EmbeddedAgent;
 use crate::agent::heartbeat_route::HeartbeatRoute;
 use crate::base::error::{Error, Result};
 use crate::base::memory;
-use crate::base::time_zone::Zone;
 use crate::base::units::HostPort;
 use crate::config;
 use crate::fleet::{Catalogue, Fleet};
 use crate::link::channel::{self, Channel, LocalEndpoint};
 use crate::link::protocol::{self, Message, Role};
 use crate::manager::board::Board;
-use crate::manager::silences::{SilenceRequest, Silences, all_up};
+use crate::manager::silences::{NewSilence, SilenceRequest, Silences, all_up};
 use crate::manager::store::agent_state;
 use crate::manager::store::archive::ArchiveStore;
 use crate::manager::store::history::History;
 use crate::model::budget::Cost;
 use crate::model::key::Identity;
-use crate::model::maintenance::Pattern;
 use crate::model::{Id, Mono, Name, Wall};
 use crate::net::http::access::Access;
 use crate::net::resolve::Resolver;
@@ -257,32 +255,21 @@ impl Shared {
     /// Fails without changing anything if [`Silences::apply`] fails, if the request is to silence a
     /// target until it recovers but the target is already up, or if the file cannot be written.
     pub fn mute(&self, request: &SilenceRequest, log_suffix: &str) -> Result<String> {
-        self.mute_with(request, log_suffix, None, &[])
-    }
-
-    /// Like [`Self::mute`], but the times in the confirmation are in `zone`, if one is given, and
-    /// the silences of the patterns in `whole_sites` cover all devices of their sites.
-    pub fn mute_with(
-        &self,
-        request: &SilenceRequest,
-        log_suffix: &str,
-        zone: Option<Zone>,
-        whole_sites: &[Pattern],
-    ) -> Result<String> {
         let _one_at_a_time = self.muting.lock().expect("muting");
         let mut silences = Silences::clone(&self.silences());
         let fleet = self.fleet();
         let now = self.now();
-        let confirmation = silences.apply(request, &fleet, now, zone)?;
+        let confirmation = silences.apply(request, &fleet, now)?;
         let board = self.board();
         let added = match request {
-            SilenceRequest::Silence { targets, .. } => targets.len(),
+            SilenceRequest::Silence(new) => new.targets.len(),
             SilenceRequest::Unsilence(_) => 0,
         };
-        silences.extend_to_lans(added, whole_sites, &fleet);
         silences.update_lans(&fleet, now, &|target| board.whereabouts(target));
         let covered = silences.update_members(&fleet, now, |subject| board.is_failing(subject));
-        if let SilenceRequest::Silence { targets, from: None, until_up: true, .. } = request {
+        if let SilenceRequest::Silence(NewSilence { targets, from: None, until_up: true, .. }) =
+            request
+        {
             let recovered = silences.recovered(&fleet, now, |name| board.is_up(name));
             let up = targets.iter().find(|pattern| {
                 recovered.contains(pattern)
@@ -473,13 +460,14 @@ mod tests {
         std::fs::create_dir(&file).unwrap();
         let targets = vec!["db".parse().unwrap()];
         let until = core.now().after(std::time::Duration::from_secs(60));
-        let ask = SilenceRequest::Silence {
+        let ask = SilenceRequest::Silence(NewSilence {
             targets,
             from: None,
             until,
             until_up: false,
             note: String::new(),
-        };
+            ..NewSilence::default()
+        });
         let error = core.mute(&ask, "").unwrap_err().to_string();
         assert!(error.starts_with("write "), "{error}");
         assert_eq!(*core.silences(), Silences::default());

@@ -3,7 +3,7 @@
 //! Whether a silence reaches that far is decided when it is created, so those of earlier releases keep
 //! their meaning. Its list of targets then follows the fleet, as a group's members do.
 
-use super::{Silence, Silences};
+use super::{MutePeriod, Silences};
 use crate::base::text::format_list;
 use crate::fleet::{Fleet, FleetTarget};
 use crate::model::maintenance::{Pattern, selects_group};
@@ -28,24 +28,6 @@ pub fn site_pattern(fleet: &Fleet, agent: &Name) -> Pattern {
 }
 
 impl Silences {
-    /// Lets the `count` newest silences reach into the LANs of the sites that they stand for. Those
-    /// are the patterns in `whole_sites`, and the groups that do nothing but name a site.
-    pub fn extend_to_lans(&mut self, count: usize, whole_sites: &[Pattern], fleet: &Fleet) {
-        for silence in self.silences.iter_mut().rev().take(count) {
-            let is_whole_site = whole_sites.contains(&silence.targets[0]);
-            silence.has_agents_lan = is_whole_site && silence.targets[0].site().is_some();
-            for group in &fleet.groups {
-                if group.agents.len() != 1 || !selects_group(&silence.targets, &group.name) {
-                    continue;
-                }
-                let mut used = fleet.targets.iter().filter_map(|target| target.group.as_ref());
-                if is_whole_site || used.all(|name| *name != group.name) {
-                    silence.lan_groups.push(group.name.clone());
-                }
-            }
-        }
-    }
-
     /// Returns whether a current or future silence reaches into a LAN.
     pub fn reaches_lan(&self, now: Wall) -> bool {
         self.silences.iter().any(|silence| silence.reaches_lan(now))
@@ -78,13 +60,29 @@ impl Silences {
     /// Returns a line that lists what the `count` newest silences cover in LANs, if anything.
     pub fn describe_lans(&self, count: usize) -> Option<String> {
         let newest = self.silences.iter().rev().take(count);
-        let names = Vec::from_iter(newest.flat_map(Silence::covered_in_lan).map(Pattern::as_str));
+        let names =
+            Vec::from_iter(newest.flat_map(MutePeriod::covered_in_lan).map(Pattern::as_str));
         (!names.is_empty())
             .then(|| format!("in the site's LAN, it covers {}", format_list(&names, LISTED_MAX)))
     }
 }
 
-impl Silence {
+impl MutePeriod {
+    /// Lets a new silence reach into the LANs of the sites that it stands for. It does if the user has
+    /// named a whole site, or a group that does nothing but name one.
+    pub(super) fn extend_to_lans(&mut self, is_whole_site: bool, fleet: &Fleet) {
+        self.has_agents_lan = is_whole_site && self.targets[0].site().is_some();
+        for group in &fleet.groups {
+            if group.agents.len() != 1 || !selects_group(&self.targets, &group.name) {
+                continue;
+            }
+            let mut used = fleet.targets.iter().filter_map(|target| target.group.as_ref());
+            if is_whole_site || used.all(|name| *name != group.name) {
+                self.lan_groups.push(group.name.clone());
+            }
+        }
+    }
+
     fn reaches_lan(&self, now: Wall) -> bool {
         (self.has_agents_lan || !self.lan_groups.is_empty()) && !self.is_over(now)
     }

@@ -11,7 +11,6 @@
 mod lan;
 pub mod titles;
 
-use std::ops::Deref;
 use std::path::Path;
 use std::slice::from_ref;
 use std::time::Duration;
@@ -50,8 +49,10 @@ const LISTED_PATTERNS_MAX: usize = 8;
 
 words! {
     /// The reason why a target is muted.
+    #[derive(Default)]
     pub enum Cause {
         Maintenance = "maintenance",
+        #[default]
         Silence = "silence",
         /// The target is not probed at all. This is never the cause of a [`MutePeriod`].
         Paused = "paused",
@@ -59,7 +60,7 @@ words! {
 }
 
 /// A silence or a maintenance window: one period in which some targets are muted.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MutePeriod {
     pub cause: Cause,
     /// The patterns that select the muted targets. This is never empty, and a stored silence has
@@ -67,15 +68,9 @@ pub struct MutePeriod {
     pub targets: Vec<Pattern>,
     pub from: Wall,
     pub until: Wall,
-    /// `Some(true)` if the silence ends as soon as all its targets are up, even before `until`.
-    pub until_up: Option<bool>,
+    /// Whether the silence ends as soon as all its targets are up, even before `until`.
+    pub until_up: bool,
     pub note: String,
-}
-
-/// A stored silence.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Silence {
-    period: MutePeriod,
     /// Whether the silence is limited to its members once it has begun.
     has_members: bool,
     /// The members, or `None` if the silence mutes all that its pattern matches.
@@ -100,11 +95,26 @@ struct Member {
 /// A request to create or lift silences.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SilenceRequest {
-    /// Creates a silence for each pattern, starting at `from` or immediately. An existing silence
-    /// for the same pattern ends when the new one starts.
-    Silence { targets: Vec<Pattern>, from: Option<Wall>, until: Wall, until_up: bool, note: String },
+    /// Creates a silence for each pattern. An existing silence for the same pattern ends when the new
+    /// one starts.
+    Silence(NewSilence),
     /// Lifts the silences for these patterns, or all silences if `None`.
     Unsilence(Option<Vec<Pattern>>),
+}
+
+/// The silences that a user asks for.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct NewSilence {
+    pub targets: Vec<Pattern>,
+    /// Those of the `targets` that cover all devices of their sites.
+    pub whole_sites: Vec<Pattern>,
+    /// `None` means immediately.
+    pub from: Option<Wall>,
+    pub until: Wall,
+    pub until_up: bool,
+    pub note: String,
+    /// The zone of the times in the confirmation, which defaults to that of the targets.
+    pub zone: Option<Zone>,
 }
 
 /// A view of which targets are muted, created by [`Silences::muted`].
@@ -151,7 +161,7 @@ impl Muted<'_> {
         for silence in self.others.iter().flat_map(|(silences, _)| &silences.silences) {
             let is_covered =
                 any_matches(&silence.targets, target) || any_matches(&silence.lan_targets, target);
-            if silence.until_up.is_none() && is_covered {
+            if !silence.until_up && is_covered {
                 spans.extend(window.overlap(Span { from: silence.from, until: silence.until }));
             }
         }
@@ -190,14 +200,14 @@ impl Muted<'_> {
 /// All stored silences, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Silences {
-    silences: Vec<Silence>,
+    silences: Vec<MutePeriod>,
     /// The time of the last fleet edit whose target renames have been applied to the silences'
     /// patterns. A target that was renamed later still appears in the patterns under its old name.
     named_at: Option<Wall>,
 }
 
-object_fields!(MutePeriod: cause, targets, from, until, until_up, note);
-object_fields!(Silence: period as inline, has_members or false, members,
+object_fields!(MutePeriod: cause, targets, from, until, until_up or false, note,
+    has_members or false, members,
     lan_groups or Vec::<Name>::new(), has_agents_lan or false,
     lan_targets or Vec::<Pattern>::new());
 object_fields!(Member: name, is_site or false, recovered_at);
@@ -209,12 +219,12 @@ object_fields!(SavedSilences: others as inline, sites or Vec::new());
 struct SavedSilences {
     others: Silences,
     /// Where releases up to 0.12.0 kept the silences of single sites, under the bare names of their agents.
-    sites: Vec<Silence>,
+    sites: Vec<MutePeriod>,
 }
 
 impl SavedSilences {
     fn into_silences(mut self) -> Silences {
-        for pattern in self.sites.iter_mut().flat_map(|silence| &mut silence.period.targets) {
+        for pattern in self.sites.iter_mut().flat_map(|silence| &mut silence.targets) {
             *pattern = Pattern::of_site(pattern.as_str());
         }
         self.others.silences.append(&mut self.sites);
@@ -246,9 +256,9 @@ impl Silences {
         if named_at >= catalogue.stamp() || self.silences.is_empty() {
             return false;
         }
-        for Silence { period, members, lan_targets, .. } in &mut self.silences {
+        for MutePeriod { targets: own, members, lan_targets, .. } in &mut self.silences {
             let targets = members.iter_mut().flatten().filter(|member| !member.is_site);
-            let patterns = period.targets.iter_mut().chain(lan_targets);
+            let patterns = own.iter_mut().chain(lan_targets);
             for pattern in patterns.chain(targets.map(|member| &mut member.name)) {
                 let Ok(name) = pattern.as_str().parse() else { continue };
                 *pattern = Pattern::of_target(&catalogue.current_name(&name, named_at));
@@ -312,63 +322,58 @@ impl Silences {
                 targets: window.targets.clone(),
                 from,
                 until,
-                until_up: None,
-                note: String::new(),
+                ..MutePeriod::default()
             });
         }
         for silence in self.silences.iter().filter(|silence| !silence.is_over(now)) {
-            let mut entry = silence.period.clone();
-            entry.targets.extend(silence.covered_in_lan().cloned());
-            entries.push(entry);
+            entries.push(MutePeriod {
+                targets: silence.targets.iter().chain(silence.covered_in_lan()).cloned().collect(),
+                from: silence.from,
+                until: silence.until,
+                until_up: silence.until_up,
+                note: silence.note.clone(),
+                ..MutePeriod::default()
+            });
         }
         entries.compact_sort_by_key(|entry| (entry.from, entry.until));
         entries
     }
 
-    /// Applies a request and returns a one-line confirmation. Times in the confirmation are shown
-    /// in `zone`, which defaults to the time zone of the silenced targets.
+    /// Applies a request and returns a one-line confirmation.
     ///
     /// # Errors
     ///
     /// Fails if a pattern matches no target, if there is no silence to lift, or if [`SILENCES_MAX`]
     /// would be exceeded.
-    pub fn apply(
-        &mut self,
-        request: &SilenceRequest,
-        fleet: &Fleet,
-        now: Wall,
-        zone: Option<Zone>,
-    ) -> Result<String> {
+    pub fn apply(&mut self, request: &SilenceRequest, fleet: &Fleet, now: Wall) -> Result<String> {
         match request {
-            SilenceRequest::Silence { targets, from, until, until_up, note } => {
-                if !fleet.targets.is_empty() {
-                    check_patterns(targets, fleet)?;
-                }
-                let silence = MutePeriod {
-                    cause: Cause::Silence,
-                    targets: targets.clone(),
-                    from: from.unwrap_or(now),
-                    until: *until,
-                    until_up: until_up.then_some(true),
-                    note: note.clone(),
-                };
-                self.silence(silence, now, &zone.unwrap_or_else(|| fleet.zone_for(targets)))
-            }
+            SilenceRequest::Silence(request) => self.silence(request, fleet, now),
             SilenceRequest::Unsilence(patterns) => self.unsilence(patterns.as_deref(), now),
         }
     }
 
-    /// Adds a separate silence for each target pattern in `new`, and returns a message that
+    /// Adds a separate silence for each pattern in `request`, and returns a message that
     /// describes them.
     ///
     /// An existing silence for the same pattern ends when the new one starts. Once there are
     /// `SILENCES_MAX` silences, the oldest one that is over is deleted, and the call fails if there
     /// is none.
-    fn silence(&mut self, new: MutePeriod, now: Wall, zone: &Zone) -> Result<String> {
-        for pattern in &new.targets {
+    fn silence(&mut self, request: &NewSilence, fleet: &Fleet, now: Wall) -> Result<String> {
+        let targets = &request.targets;
+        if !fleet.targets.is_empty() {
+            check_patterns(targets, fleet)?;
+        }
+        let new = MutePeriod {
+            from: request.from.unwrap_or(now),
+            until: request.until,
+            until_up: request.until_up,
+            note: request.note.clone(),
+            ..MutePeriod::default()
+        };
+        for pattern in targets {
             for old in &mut self.silences {
                 if old.until > new.from && old.targets[0] == *pattern {
-                    old.period.until = new.from;
+                    old.until = new.from;
                 }
             }
             if self.silences.len() == SILENCES_MAX {
@@ -376,19 +381,15 @@ impl Silences {
                 let too_many = || format!("there can be at most {SILENCES_MAX} silences");
                 self.silences.remove(expired.ok_or_else(too_many)?);
             }
-            let period = MutePeriod { targets: vec![pattern.clone()], ..new.clone() };
-            let has_members = new.until_up.is_some() && pattern.as_str().parse::<Name>().is_err();
-            self.silences.push(Silence {
-                period,
-                has_members,
-                members: None,
-                lan_groups: Vec::new(),
-                has_agents_lan: false,
-                lan_targets: Vec::new(),
-            });
+            let has_members = request.until_up && pattern.as_str().parse::<Name>().is_err();
+            let mut silence =
+                MutePeriod { targets: vec![pattern.clone()], has_members, ..new.clone() };
+            silence.extend_to_lans(request.whole_sites.contains(pattern), fleet);
+            self.silences.push(silence);
         }
 
-        let mut message = format!("silence of {}", list_patterns(&new.targets));
+        let zone = &request.zone.clone().unwrap_or_else(|| fleet.zone_for(targets));
+        let mut message = format!("silence of {}", list_patterns(targets));
         if new.from > now {
             message += &format!(" from {}", zone.local(new.from).compact());
         }
@@ -401,7 +402,7 @@ impl Silences {
 
     /// Returns whether an `--until-up` silence is active.
     pub fn awaits_recovery(&self, now: Wall) -> bool {
-        self.silences.iter().any(|silence| silence.until_up.is_some() && silence.is_active(now))
+        self.silences.iter().any(|silence| silence.until_up && silence.is_active(now))
     }
 
     /// Chooses the members of the silences that have begun, and releases those that have recovered.
@@ -445,7 +446,7 @@ impl Silences {
     ) -> Vec<Pattern> {
         self.silences
             .iter()
-            .filter(|silence| silence.is_active(at) && silence.until_up == Some(true))
+            .filter(|silence| silence.is_active(at) && silence.until_up)
             .filter(|silence| match silence.members {
                 Some(_) => silence.members_at(at).next().is_none(),
                 None => all_up(&silence.targets[0], fleet, &is_up),
@@ -458,9 +459,8 @@ impl Silences {
     /// Silences that have not started yet are kept.
     pub fn lift_until_up(&mut self, pattern: &Pattern, now: Wall) -> String {
         for silence in &mut self.silences {
-            let is_until_up = silence.until_up == Some(true);
-            if is_until_up && silence.is_active(now) && silence.targets[0] == *pattern {
-                silence.period.until = now;
+            if silence.until_up && silence.is_active(now) && silence.targets[0] == *pattern {
+                silence.until = now;
             }
         }
         format!("silence of {} is lifted", pattern.as_str())
@@ -485,7 +485,7 @@ impl Silences {
             let is_selected = |request| selects(request, pattern, &silenced);
             if requested.is_none_or(|all| all.iter().any(is_selected)) {
                 lifted.push(pattern.clone());
-                silence.period.until = now.max(silence.from);
+                silence.until = now.max(silence.from);
             }
         }
         if lifted.is_empty() {
@@ -540,23 +540,13 @@ impl Member {
     }
 }
 
-impl Silence {
+impl MutePeriod {
     /// Returns the members that are muted at `at`.
     fn members_at(&self, at: Wall) -> impl Iterator<Item = &Member> {
         let members = self.members.iter().filter(move |_| self.is_active(at)).flatten();
         members.filter(move |member| member.recovered_at.is_none_or(|end| at < end))
     }
-}
 
-impl Deref for Silence {
-    type Target = MutePeriod;
-
-    fn deref(&self) -> &MutePeriod {
-        &self.period
-    }
-}
-
-impl MutePeriod {
     /// Returns whether the period has expired, or was lifted or replaced before it started.
     fn is_over(&self, now: Wall) -> bool {
         self.until <= now.max(self.from)
@@ -585,10 +575,7 @@ impl MutePeriod {
     /// Formats the end of the period so that it can follow the word "until". The text is `up again`
     /// if the period lasts until the target recovers, and a local time otherwise.
     pub fn until_text(&self, zone: &Zone) -> String {
-        match self.until_up {
-            Some(_) => "up again".to_string(),
-            None => zone.local(self.until).compact(),
-        }
+        if self.until_up { "up again".to_string() } else { zone.local(self.until).compact() }
     }
 }
 
@@ -723,27 +710,27 @@ mod tests {
 
     fn silence(targets: &[&str], until: Wall) -> SilenceRequest {
         let targets = targets.iter().map(|name| name.parse().unwrap()).collect();
-        SilenceRequest::Silence {
+        SilenceRequest::Silence(NewSilence {
             targets,
             from: None,
             until,
             until_up: false,
             note: "a \"note\"".to_string(),
-        }
+            ..NewSilence::default()
+        })
     }
 
     #[test]
     fn targets_are_muted_exactly_during_maintenance_and_silences() {
         let (fleet, mut silences) = (fleet(), Silences::default());
         let (from, until) = (at("2026-11-28T00:00Z"), at("2026-11-29T03:00Z"));
-        silences.apply(&silence(&["w*", "nas"], until), &fleet, from, None).unwrap();
+        silences.apply(&silence(&["w*", "nas"], until), &fleet, from).unwrap();
         // The silence of `w*` is ended early. Until then it still counts.
         silences
             .apply(
                 &SilenceRequest::Unsilence(Some(vec!["w*".parse().unwrap()])),
                 &fleet,
                 at("2026-11-28T01:00Z"),
-                None,
             )
             .unwrap();
         let (maintenance, silence) = (Some(Cause::Maintenance), Some(Cause::Silence));
@@ -832,7 +819,7 @@ mod tests {
             (SilenceRequest::Unsilence(None), "silence of * is lifted"),
         ] {
             let mut silences = Silences::load(dir.path()).unwrap();
-            let answer = silences.apply(&ask, &fleet, now, None);
+            let answer = silences.apply(&ask, &fleet, now);
             let answer = answer.unwrap_or_else(|error| error.to_string());
             assert_eq!(answer, expected);
             silences.save(dir.path()).unwrap();
@@ -844,18 +831,19 @@ mod tests {
     fn a_silence_that_is_lifted_before_it_begins_is_not_listed() {
         let (fleet, mut silences) = (Fleet::default(), Silences::default());
         let (targets, note) = (vec![Pattern::any()], String::new());
-        let later = SilenceRequest::Silence {
+        let later = SilenceRequest::Silence(NewSilence {
             targets,
             from: Some(Wall(20)),
             until: Wall(30),
             until_up: false,
             note,
-        };
+            ..NewSilence::default()
+        });
         for (ask, listed) in [(later, 1), (SilenceRequest::Unsilence(None), 0)] {
-            silences.apply(&ask, &fleet, Wall(10), None).unwrap();
+            silences.apply(&ask, &fleet, Wall(10)).unwrap();
             assert_eq!(silences.entries(&fleet, Wall(11)).len(), listed, "{ask:?}");
         }
-        let again = silences.apply(&SilenceRequest::Unsilence(None), &fleet, Wall(12), None);
+        let again = silences.apply(&SilenceRequest::Unsilence(None), &fleet, Wall(12));
         assert_eq!(again.unwrap(), "nothing is silenced");
     }
 
@@ -866,9 +854,15 @@ mod tests {
         for (from, until_up) in [(None, true), (Some(Wall(50)), false)] {
             let targets = vec![web.clone()];
             let note = String::new();
-            let request =
-                SilenceRequest::Silence { targets, from, until: Wall(90), until_up, note };
-            silences.apply(&request, &fleet, Wall(10), None).unwrap();
+            let request = SilenceRequest::Silence(NewSilence {
+                targets,
+                from,
+                until: Wall(90),
+                until_up,
+                note,
+                ..NewSilence::default()
+            });
+            silences.apply(&request, &fleet, Wall(10)).unwrap();
         }
         silences.lift_until_up(&web, Wall(20));
         let is_muted = |at| silences.silences.iter().any(|silence| silence.is_active(Wall(at)));
@@ -880,29 +874,26 @@ mod tests {
         let (fleet, mut silences) = (Fleet::default(), Silences::default());
         let all: Vec<String> = (0..SILENCES_MAX).map(|n| format!("x{n}")).collect();
         let all: Vec<&str> = all.iter().map(String::as_str).collect();
-        silences.apply(&silence(&all, Wall(20)), &fleet, Wall(10), None).unwrap();
-        let error = silences.apply(&silence(&["y"], Wall(20)), &fleet, Wall(19), None).unwrap_err();
+        silences.apply(&silence(&all, Wall(20)), &fleet, Wall(10)).unwrap();
+        let error = silences.apply(&silence(&["y"], Wall(20)), &fleet, Wall(19)).unwrap_err();
         assert_eq!(error.to_string(), "there can be at most 1000 silences");
         let mut planned = silence(&["y"], Wall(40));
-        if let SilenceRequest::Silence { from, .. } = &mut planned {
+        if let SilenceRequest::Silence(NewSilence { from, .. }) = &mut planned {
             *from = Some(Wall(30));
         }
-        silences
-            .apply(&planned, &fleet, Wall(19), None)
-            .expect_err("an active silence was deleted");
-        silences.apply(&silence(&["y"], Wall(30)), &fleet, Wall(20), None).unwrap();
+        silences.apply(&planned, &fleet, Wall(19)).expect_err("an active silence was deleted");
+        silences.apply(&silence(&["y"], Wall(30)), &fleet, Wall(20)).unwrap();
         let newest = silences.silences[SILENCES_MAX - 1].targets[0].as_str();
         assert_eq!((silences.silences.len(), newest), (SILENCES_MAX, "y"));
-        let answer =
-            silences.apply(&SilenceRequest::Unsilence(None), &fleet, Wall(19), None).unwrap();
+        let answer = silences.apply(&SilenceRequest::Unsilence(None), &fleet, Wall(19)).unwrap();
         assert!(answer.starts_with("silence of x1, x2, "), "{answer}");
     }
 
     #[test]
     fn a_silence_replaces_an_earlier_one_of_the_same_targets() {
         let (fleet, mut silences) = (Fleet::default(), Silences::default());
-        silences.apply(&silence(&["x", "y"], Wall(90)), &fleet, Wall(10), None).unwrap();
-        silences.apply(&silence(&["x"], Wall(30)), &fleet, Wall(20), None).unwrap();
+        silences.apply(&silence(&["x", "y"], Wall(90)), &fleet, Wall(10)).unwrap();
+        silences.apply(&silence(&["x"], Wall(30)), &fleet, Wall(20)).unwrap();
         let ends = |name: &str| {
             let muted = |at| {
                 silences.muted(&fleet, Wall(at)).cause((&name.parse().unwrap(), None), Wall(at))
@@ -917,18 +908,19 @@ mod tests {
         let (fleet, mut silences) = (fleet(), Silences::default());
         let ask = |pattern: &str, until_up| {
             let targets = vec![pattern.parse().unwrap()];
-            SilenceRequest::Silence {
+            SilenceRequest::Silence(NewSilence {
                 targets,
                 from: None,
                 until: Wall(90),
                 until_up,
                 note: String::new(),
-            }
+                ..NewSilence::default()
+            })
         };
-        let done = silences.apply(&ask("db*", true), &fleet, Wall(10), None).unwrap();
+        let done = silences.apply(&ask("db*", true), &fleet, Wall(10)).unwrap();
         assert_eq!(done, "silence of db* until up again");
         for (pattern, until_up) in [("*", true), ("web", false)] {
-            silences.apply(&ask(pattern, until_up), &fleet, Wall(10), None).unwrap();
+            silences.apply(&ask(pattern, until_up), &fleet, Wall(10)).unwrap();
         }
         for (up, now, expected) in [
             (&[][..], 20, &[][..]),
@@ -972,14 +964,15 @@ mod tests {
             ),
         ] {
             let mut silences = Silences::default();
-            let request = SilenceRequest::Silence {
+            let request = SilenceRequest::Silence(NewSilence {
                 targets: vec![pattern.parse().unwrap()],
                 from: Some(Wall(10)),
                 until: Wall(90),
                 until_up: true,
                 note: String::new(),
-            };
-            silences.apply(&request, &fleet, Wall(1), None).unwrap();
+                ..NewSilence::default()
+            });
+            silences.apply(&request, &fleet, Wall(1)).unwrap();
             // What fails before the start doesn't matter.
             silences.update_members(&fleet, Wall(5), |_| Some(true));
             for (now, (failing, muted)) in (10..).map(Wall).zip(steps) {

@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 use crate::base::crc32::crc32;
 use crate::base::error::Result;
-use crate::base::json::{Field, object_fields};
+use crate::base::json::{Field, Member, Members, Object, object_fields, read_member};
 use crate::base::sort::CompactSort;
 use crate::link::protocol::EpochRange;
-use crate::manager::board::{RowMemory, RowState};
+use crate::manager::board::SavedRows;
 use crate::manager::evaluate::site::{Absence, RESTART_MAX, SiteContext, Verdict};
 use crate::model::heartbeat::KnownCheckIn;
 use crate::model::maintenance::Span;
@@ -19,10 +19,11 @@ use crate::model::{Epoch, Id, Name, Wall};
 use crate::sys::files::{self, StateFile};
 use crate::sys::log;
 
-object_fields!(AgentState: id, saved, clock_offset_ms, announced_epochs, states, clock_sets,
+object_fields!(AgentState: id, saved, clock_offset_ms, announced_epochs, rows as inline,
+    clock_sets as inline,
     boots, compared_up_ms, otherwise_ms, away or Vec::new(), verdicts or Vec::new(),
-    check_ins or Vec::new(), evaluated_until, has_backlog or false, is_cloned or false,
-    stored_steps or Vec::new(), memories or Vec::new(); has_compared, has_earlier_offsets);
+    check_ins or Vec::new(), evaluated_until, has_backlog or false, is_cloned or false;
+    has_compared, has_earlier_offsets);
 
 /// Maximum number of brief disconnections kept per agent. The oldest are dropped first.
 const BRIEF_AWAY_MAX: usize = 100;
@@ -85,9 +86,29 @@ pub(crate) struct ClockSetting {
     /// `Some(true)` if `ahead_ms` is final, meaning that it is no longer adjusted when the
     /// manager's clock is stepped. Otherwise `None`, never `Some(false)`.
     pub is_settled: Option<bool>,
+    /// Whether the `clock` record that began this setting is in the history.
+    pub is_stored: bool,
 }
 
-object_fields!(ClockSetting: epoch, seq, boot, base_ms, up_ms, ahead_ms, is_estimate, is_settled);
+object_fields!(ClockSetting: epoch, seq, boot, base_ms, up_ms, ahead_ms, is_estimate, is_settled;
+    is_stored);
+
+/// `is_stored` is saved in a list of its own, `stored_steps`.
+impl Members for Vec<ClockSetting> {
+    fn read_members(members: &[Member<'_>]) -> Result<Vec<ClockSetting>, String> {
+        let mut sets: Vec<ClockSetting> = read_member(members, "clock_sets")?;
+        let steps: Option<Vec<(Epoch, u64)>> = read_member(members, "stored_steps")?;
+        for set in &mut sets {
+            set.is_stored = steps.iter().flatten().any(|step| *step == (set.epoch, set.seq));
+        }
+        Ok(sets)
+    }
+
+    fn write_members(&self, o: &mut Object<'_>) {
+        let steps = self.iter().filter(|set| set.is_stored).map(|set| (set.epoch, set.seq));
+        o.field("clock_sets", self).field("stored_steps", &Vec::from_iter(steps));
+    }
+}
 
 /// The contents of an agent's state file.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -100,13 +121,10 @@ pub struct AgentState {
     pub(crate) clock_offset_ms: Option<i64>,
     /// The ranges of records that the agent had stored as of its last report, oldest epoch first.
     pub(crate) announced_epochs: Vec<EpochRange>,
-    pub(crate) states: Vec<RowState>,
-    pub(crate) memories: Vec<RowMemory>,
+    pub(crate) rows: SavedRows,
     /// The history of how the agent's clock was set, oldest first. Each entry applies to a range of
     /// records.
     pub(crate) clock_sets: Vec<ClockSetting>,
-    /// The positions of those `clock_sets` whose `clock` record is in the history.
-    pub(crate) stored_steps: Vec<(Epoch, u64)>,
     /// The ID of the host's latest boot, and the boot time in milliseconds on the manager's clock.
     /// Although this is a list, each update leaves only one entry in it.
     pub(crate) boots: Vec<(String, i64)>,
@@ -294,6 +312,7 @@ pub fn history_dir(data: &Path, id: Id) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::manager::board::{RowMemory, RowState};
     use crate::manager::evaluate::health::State;
     use crate::model::heartbeat::SecretHash;
 
@@ -304,19 +323,21 @@ mod tests {
         let name: Name = "attic".parse().unwrap();
         let full = AgentState {
             is_cloned: true,
-            memories: vec![RowMemory { reached_at: Some(Wall(4)), ..RowMemory::default() }],
             id: Some(Id(7)),
             saved: Wall(2),
             clock_offset_ms: Some(-2500),
             announced_epochs: vec![EpochRange { epoch: Epoch(9), first: 1, last: 20 }],
-            states: [State::Down, State::Up, State::Slow]
-                .map(|verdict| RowState {
-                    target: name.clone(),
-                    verdict,
-                    since: Wall(6),
-                    interval_ms: None,
-                })
-                .to_vec(),
+            rows: SavedRows {
+                memories: vec![RowMemory { reached_at: Some(Wall(4)), ..RowMemory::default() }],
+                states: [State::Down, State::Up, State::Slow]
+                    .map(|verdict| RowState {
+                        target: name.clone(),
+                        verdict,
+                        since: Wall(6),
+                        interval_ms: None,
+                    })
+                    .to_vec(),
+            },
             boots: vec![("b".into(), -3)],
             has_compared: false,
             has_earlier_offsets: false,
@@ -329,6 +350,7 @@ mod tests {
                 ahead_ms: Some(-9),
                 is_estimate: Some(true),
                 is_settled: Some(true),
+                is_stored: true,
             }],
             verdicts: vec![Verdict {
                 is_shared: true,
@@ -342,7 +364,6 @@ mod tests {
             }],
             evaluated_until: Some(Wall(1)),
             has_backlog: true,
-            stored_steps: vec![(Epoch(1), 3)],
             compared_up_ms: Some(4),
             otherwise_ms: Some(-6),
             away: vec![Disconnection {

@@ -18,8 +18,7 @@ use std::time::Duration;
 use self::digits::{hex_digits, leading_u64};
 use crate::base::crc32::crc32;
 use crate::base::json::{
-    self, Field, Member, Members, Object, Value, at_most, has_key, has_value, read_member,
-    tagged_fields,
+    self, Field, Member, Members, Object, Value, at_most, has_key, read_member, tagged_fields,
 };
 use crate::base::keyword::words;
 use crate::base::text::display_as;
@@ -63,22 +62,8 @@ pub enum Body {
     Result(Sample),
     /// The agent started.
     Start { version: String },
-    /// Relates the wall clock to the host's uptime. Written at startup and whenever the clock is
-    /// set.
-    Clock { boot: String, up_ms: u64 },
-    /// The state of the agent's LAN or internet connection changed. This is serialized as a `clock`
-    /// event with an extra key, because older managers reject unknown event types.
-    Path { boot: String, up_ms: u64, path: PathState },
-    /// Evidence about the line, such as its quality. This is serialized as a `Path` record with one
-    /// more key, so older managers take it for a repetition of the current state, `path`.
-    Line { boot: String, up_ms: u64, path: PathState, evidence: LineEvidence },
-    /// A caveat about a target's successful results, such as a redirect that was not followed. The
-    /// caveat applies until the target's next `Note` or `Began` record, and a note with empty text
-    /// clears it. Like `Path`, this variant is serialized as a `clock` event.
-    Note { boot: String, up_ms: u64, target: Name, text: String },
-    /// A heartbeat's latest check-in, which is repeated like a `Note`. It is serialized as an empty
-    /// `Note` with more keys.
-    CheckIn { boot: String, up_ms: u64, target: Name, run: JobRun },
+    /// Relates the wall clock to the host's uptime. Other news takes this form too.
+    Clock { boot: String, up_ms: u64, detail: ClockDetail },
     /// The agent began probing a target.
     Began {
         target: Name,
@@ -107,17 +92,28 @@ pub enum Body {
     Summary { first: u64, of: Vec<TargetSummary> },
 }
 
+/// The reason for a `clock` record, which its other keys show.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ClockDetail {
+    /// The agent started, or the clock was set.
+    Set,
+    /// The state of the agent's LAN or internet connection changed.
+    Path(PathState),
+    /// Evidence about the line, such as its quality. The record repeats the current state too.
+    Line { path: PathState, evidence: LineEvidence },
+    /// A caveat about a target's successful results, such as a redirect that was not followed. The
+    /// caveat applies until the target's next `Note` or `Began` record, and a note with empty text
+    /// clears it.
+    Note { target: Name, text: String },
+    /// A heartbeat's latest check-in, which is repeated like a `Note`. It is serialized as an empty
+    /// `Note` with more keys.
+    CheckIn { target: Name, run: JobRun },
+}
+
 // A range's `first` precedes the tag, so `write_line` and `parse_event` deal with it.
 tagged_fields!(Body by "event":
     "start" => Start { version <= TEXT_LEN_MAX },
-    "clock" if has_line_evidence =>
-        Line { boot <= TEXT_LEN_MAX, up_ms <= UP_MS_MAX, path, evidence as inline },
-    "clock" if has_value("path") => Path { boot <= TEXT_LEN_MAX, up_ms <= UP_MS_MAX, path },
-    "clock" if has_key("check_in") =>
-        CheckIn { boot <= TEXT_LEN_MAX, up_ms <= UP_MS_MAX, target, run as inline },
-    "clock" if has_key("note") =>
-        Note { boot <= TEXT_LEN_MAX, up_ms <= UP_MS_MAX, target, text as "note" <= TEXT_LEN_MAX },
-    "clock" => Clock { boot <= TEXT_LEN_MAX, up_ms <= UP_MS_MAX },
+    "clock" => Clock { boot <= TEXT_LEN_MAX, up_ms <= UP_MS_MAX, detail as inline },
     "began" => Began { target, address, interval as "interval_ms" <= INTERVAL_MS_MAX, resumed or false },
     "ended" => Ended { target, address },
     "skip" => Skip { target, count <= SKIPPED_MAX, why },
@@ -195,30 +191,41 @@ impl Record {
     /// Returns whether the record is about a selected target or about the agent as a whole. For a
     /// summary record, also removes the statistics of unselected targets.
     pub(crate) fn retain_targets(&mut self, is_selected: impl Fn(&Name) -> bool) -> bool {
-        match &mut self.body {
-            Body::Result(sample) => is_selected(&sample.target),
-            Body::Began { target, .. }
-            | Body::Ended { target, .. }
-            | Body::Skip { target, .. }
-            | Body::CheckIn { target, .. }
-            | Body::Note { target, .. } => is_selected(target),
-            Body::Summary { of: summaries, .. } => {
-                summaries.retain(|summary| is_selected(&summary.target));
-                true
-            }
-            Body::Line { evidence: LineEvidence::Trace(trace), .. } => {
-                trace.target.as_ref().is_none_or(is_selected)
-            }
-            Body::Start { .. }
-            | Body::Clock { .. }
-            | Body::Path { .. }
-            | Body::Line { .. }
-            | Body::Gap { .. } => true,
+        if let Body::Summary { of: summaries, .. } = &mut self.body {
+            summaries.retain(|summary| is_selected(&summary.target));
         }
+        self.body.target().is_none_or(is_selected)
     }
 }
 
 impl Body {
+    /// Returns the target that the record is about, if it is about exactly one.
+    pub(crate) fn target(&self) -> Option<&Name> {
+        match self {
+            Body::Result(Sample { target, .. })
+            | Body::Began { target, .. }
+            | Body::Ended { target, .. }
+            | Body::Skip { target, .. } => Some(target),
+            _ => match self.detail()? {
+                ClockDetail::Note { target, .. } | ClockDetail::CheckIn { target, .. } => {
+                    Some(target)
+                }
+                ClockDetail::Line { evidence: LineEvidence::Trace(trace), .. } => {
+                    trace.target.as_ref()
+                }
+                _ => None,
+            },
+        }
+    }
+
+    /// Returns the reason for a `clock` record, or `None` for any other record.
+    pub(crate) fn detail(&self) -> Option<&ClockDetail> {
+        match self {
+            Body::Clock { detail, .. } => Some(detail),
+            _ => None,
+        }
+    }
+
     /// Returns the first sequence number that a gap or summary record covers, or `None` for any
     /// other record.
     fn first(&self) -> Option<u64> {
@@ -448,34 +455,58 @@ fn parse_event(fields: &[Member<'_>]) -> Result<Body, String> {
     }
 }
 
-fn has_line_evidence(fields: &[Member<'_>]) -> bool {
-    let keys = ["quality", "addresses", "lans", "trace"];
-    has_value("path")(fields) && keys.iter().any(|key| has_value(key)(fields))
-}
-
-impl Members for LineEvidence {
-    fn read_members(fields: &[Member<'_>]) -> Result<LineEvidence, String> {
-        if let Some(quality) = read_member::<Option<LineQuality>>(fields, "quality")? {
-            at_most("lost", quality.lost, quality.sent)?;
-            return Ok(LineEvidence::Quality(Box::new(quality)));
+impl Members for ClockDetail {
+    fn read_members(fields: &[Member<'_>]) -> Result<ClockDetail, String> {
+        if let Some(path) = read_member(fields, "path")? {
+            return Ok(match read_evidence(fields)? {
+                Some(evidence) => ClockDetail::Line { path, evidence },
+                None => ClockDetail::Path(path),
+            });
         }
-        if let Some(addresses) = read_member(fields, "addresses")? {
-            return Ok(LineEvidence::Addresses(addresses));
+        if has_key("check_in")(fields) {
+            let run = JobRun::read_members(fields)?;
+            return Ok(ClockDetail::CheckIn { target: read_member(fields, "target")?, run });
         }
-        if let Some(lans) = read_member(fields, "lans")? {
-            return Ok(LineEvidence::Lans(at_most("lans", lans, LANS_MAX as u64)?));
+        if has_key("note")(fields) {
+            let text = at_most("note", read_member(fields, "note")?, TEXT_LEN_MAX as u64)?;
+            return Ok(ClockDetail::Note { target: read_member(fields, "target")?, text });
         }
-        read_member(fields, "trace").map(LineEvidence::Trace)
+        Ok(ClockDetail::Set)
     }
 
     fn write_members(&self, o: &mut Object<'_>) {
         match self {
-            LineEvidence::Quality(quality) => o.field("quality", &**quality),
-            LineEvidence::Addresses(addresses) => o.field("addresses", addresses),
-            LineEvidence::Lans(lans) => o.field("lans", lans),
-            LineEvidence::Trace(trace) => o.field("trace", trace),
+            ClockDetail::Set => o,
+            ClockDetail::Path(path) => o.field("path", path),
+            ClockDetail::Line { path, evidence } => {
+                o.field("path", path);
+                match evidence {
+                    LineEvidence::Quality(quality) => o.field("quality", &**quality),
+                    LineEvidence::Addresses(addresses) => o.field("addresses", addresses),
+                    LineEvidence::Lans(lans) => o.field("lans", lans),
+                    LineEvidence::Trace(trace) => o.field("trace", trace),
+                }
+            }
+            ClockDetail::Note { target, text } => o.field("target", target).field("note", text),
+            ClockDetail::CheckIn { target, run } => {
+                return run.write_members(o.field("target", target));
+            }
         };
     }
+}
+
+fn read_evidence(fields: &[Member<'_>]) -> Result<Option<LineEvidence>, String> {
+    if let Some(quality) = read_member::<Option<LineQuality>>(fields, "quality")? {
+        at_most("lost", quality.lost, quality.sent)?;
+        return Ok(Some(LineEvidence::Quality(Box::new(quality))));
+    }
+    if let Some(addresses) = read_member(fields, "addresses")? {
+        return Ok(Some(LineEvidence::Addresses(addresses)));
+    }
+    if let Some(lans) = read_member(fields, "lans")? {
+        return Ok(Some(LineEvidence::Lans(at_most("lans", lans, LANS_MAX as u64)?)));
+    }
+    Ok(read_member::<Option<_>>(fields, "trace")?.map(LineEvidence::Trace))
 }
 
 impl Members for JobRun {

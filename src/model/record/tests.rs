@@ -74,30 +74,37 @@ fn every_body() -> Vec<Body> {
         Body::Result(sample(None)),
         Body::Result(failed),
         Body::Start { version: "0.1.0".into() },
-        Body::Clock { boot: "b-1".into(), up_ms: 7 },
-        Body::CheckIn {
+        Body::Clock { boot: "b-1".into(), up_ms: 7, detail: ClockDetail::Set },
+        Body::Clock {
             boot: "b-1".into(),
             up_ms: 7,
-            target: "backup".parse().unwrap(),
-            run: JobRun { at: Wall(5), has_failed: true },
+            detail: ClockDetail::CheckIn {
+                target: "backup".parse().unwrap(),
+                run: JobRun { at: Wall(5), has_failed: true },
+            },
         },
-        Body::Note {
+        Body::Clock {
             boot: "b-1".into(),
             up_ms: 7,
-            target: "web".parse().unwrap(),
-            text: "a login".into(),
+            detail: ClockDetail::Note { target: "web".parse().unwrap(), text: "a login".into() },
         },
-        Body::Path { boot: "b-1".into(), up_ms: 7, path: PathState::default() },
-        Body::Line {
+        Body::Clock {
             boot: "b-1".into(),
             up_ms: 7,
-            path: PathState::default(),
-            evidence: LineEvidence::Lans(vec!["10.0.0.0/22".parse().unwrap()]),
+            detail: ClockDetail::Path(PathState::default()),
         },
-        Body::Path {
+        Body::Clock {
             boot: "b-1".into(),
             up_ms: 7,
-            path: PathState {
+            detail: ClockDetail::Line {
+                path: PathState::default(),
+                evidence: LineEvidence::Lans(vec!["10.0.0.0/22".parse().unwrap()]),
+            },
+        },
+        Body::Clock {
+            boot: "b-1".into(),
+            up_ms: 7,
+            detail: ClockDetail::Path(PathState {
                 unrouted: false,
                 lan: Some(PathFault { since: Wall(5), evidence: PathEvidence::Gateway }),
                 line: Some(PathFault { since: Wall(3), evidence: PathEvidence::Guess }),
@@ -115,7 +122,7 @@ fn every_body() -> Vec<Body> {
                     since: Wall(5),
                 }),
                 unresolved: Some(Wall(2)),
-            },
+            }),
         },
         Body::Began {
             target: name("web"),

@@ -9,7 +9,7 @@ use super::losses::RecordTimes;
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
-use crate::model::record::{Body, Record};
+use crate::model::record::{Body, ClockDetail, Record};
 use crate::model::{Epoch, Mono, Name, Wall};
 use crate::sys::clock;
 
@@ -185,7 +185,9 @@ impl Times {
                 let (seq, sample) = match Record::parse(line) {
                     Ok(Record { seq, body: Body::Result(sample), .. }) if !has_gap => (seq, sample),
                     Ok(Record { body: Body::Gap { .. }, .. }) => return has_gap = true,
-                    Ok(Record { body: Body::Clock { .. }, .. }) => return has_gap = false,
+                    Ok(Record { body: Body::Clock { detail: ClockDetail::Set, .. }, .. }) => {
+                        return has_gap = false;
+                    }
                     _ => return,
                 };
                 let key = |made| (epoch, sample.target.clone(), sample.at, made);

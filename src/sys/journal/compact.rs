@@ -23,8 +23,8 @@ use super::segment::{Scanner, SegmentHeader, gap_line};
 use crate::base::error::{Context, Result};
 use crate::base::sort::CompactSort;
 use crate::model::record::{
-    self, Body, GapReason, Record, SUMMARY_RESULTS_MAX, SUMMARY_SPAN_MAX, SUMMARY_TARGETS_MAX,
-    SeqSpan, TargetSummary,
+    self, Body, ClockDetail, GapReason, Record, SUMMARY_RESULTS_MAX, SUMMARY_SPAN_MAX,
+    SUMMARY_TARGETS_MAX, SeqSpan, TargetSummary,
 };
 use crate::model::{Measurement, Name, Sample, Wall};
 use crate::sys::files::{self, disk};
@@ -174,7 +174,7 @@ impl<'u> Compactor<'u> {
             Ok(Body::Start { .. }) => self.window.series_index.clear(),
             // Start a new summary when the clock changes, because timestamps from before and after
             // the change are not comparable.
-            Ok(Body::Clock { .. }) => self.flush(),
+            Ok(Body::Clock { detail: ClockDetail::Set, .. }) => self.flush(),
             Ok(_) | Err(_) => {}
         }
         self.window.kept.push(Piece::Line(String::from_utf8_lossy(line).into_owned()));
@@ -410,7 +410,10 @@ mod tests {
     fn a_summary_ends_where_the_clock_was_set() {
         let dir = tempfile::tempdir().unwrap();
         let mut records = results(&[("a", "....................")]);
-        records.insert(10, (1_009_500, Body::Clock { boot: "b".into(), up_ms: 9 }));
+        records.insert(
+            10,
+            (1_009_500, Body::Clock { boot: "b".into(), up_ms: 9, detail: ClockDetail::Set }),
+        );
         let mut index = written(dir.path(), &records);
         assert_eq!(shown(&thinned(dir.path(), &mut index, &[])), "S1-10:1 k11 S12-21:1");
     }

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::mpsc::{self, TryRecvError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use tcpmon::model::record::{Body, Record};
+use tcpmon::model::record::{Body, ClockDetail, Record};
 use tcpmon::model::{Epoch, Id, Phases, Sample, Wall};
 use tcpmon::testing::{
     ContentHash, EpochRange, GapReason, Hello, Key, Message, Offer, Revision, Role, SEQ_MAX,
@@ -85,7 +85,7 @@ const TRICKS: [Trick; 9] = [
         let at = [AT_MAX, 0, AT][n as usize % 3];
         let up_ms = [0, AT_MAX, 1][n as usize % 3];
         let boot = format!("boot-{n}");
-        record_at(n + 1, at, Body::Clock { boot, up_ms })
+        record_at(n + 1, at, Body::Clock { boot, up_ms, detail: ClockDetail::Set })
     }),
     ("summaries of everything", |_, n| {
         let sums = TargetSummary {

@@ -20,7 +20,7 @@ use crate::manager::silences::Silences;
 use crate::manager::store::replay::uncompacted_since;
 use crate::model::alert::{Condition, Notification, Subject};
 use crate::model::maintenance::Span;
-use crate::model::record::Body;
+use crate::model::record::ClockDetail;
 use crate::model::{ByName, Name, Wall};
 
 use arrivals::{Arrival, Arrivals, LinkChange};
@@ -221,7 +221,9 @@ impl<'f> ReplayManager<'f> {
         self.advance_to(arrival.at);
         let manager_time = |at: Wall| at.offset_by(arrival.ahead_ms.saturating_neg());
         self.board.record(agent, arrival.epoch, &arrival.record, manager_time, arrival.at);
-        if self.board.has_changes() || matches!(arrival.record.body, Body::Path { .. }) {
+        if self.board.has_changes()
+            || matches!(arrival.record.body.detail(), Some(ClockDetail::Path(_)))
+        {
             self.request_round(arrival.at);
         }
     }

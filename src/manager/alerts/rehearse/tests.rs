@@ -3,7 +3,7 @@
 use super::*;
 use crate::fleet::{KeyRule, parse_fleet};
 use crate::model::alert::{AlertEvent, Change, Condition};
-use crate::model::record::Record;
+use crate::model::record::{Body, ClockDetail, Record};
 use crate::model::{Epoch, PathEvidence, PathFault, PathState};
 
 const MINUTE: u64 = 60_000;
@@ -121,7 +121,11 @@ fn a_cut_of_the_managers_line_is_not_blamed_on_the_branches() {
                 line: fault.filter(|_| (10..20).contains(&minute)),
                 ..PathState::default()
             };
-            let body = Body::Path { boot: "one".into(), up_ms: minute * MINUTE, path };
+            let body = Body::Clock {
+                boot: "one".into(),
+                up_ms: minute * MINUTE,
+                detail: ClockDetail::Path(path),
+            };
             let record = Record { seq: minute + 1, at: after(minute), body };
             manager.receive(
                 &name("local"),

@@ -376,7 +376,7 @@ mod tests {
     use super::*;
     use crate::base::units::Family;
     use crate::manager::board::tests::{E, agents_of, at, fleet, name, rows_of};
-    use crate::model::record::Body;
+    use crate::model::record::{Body, ClockDetail};
     use crate::model::{Doubt, PathEvidence, PathState};
 
     fn link(connected: bool, second: u64) -> LinkState {
@@ -493,7 +493,8 @@ mod tests {
         ] {
             let doubt = Doubt { since: at(10), family: Family::Any, networks, manager, evidence };
             let path = PathState { doubt: Some(doubt), ..PathState::default() };
-            let body = Body::Path { boot: "one".into(), up_ms: 0, path };
+            let body =
+                Body::Clock { boot: "one".into(), up_ms: 0, detail: ClockDetail::Path(path) };
             let mut history = site_history::SiteHistory::default();
             history.apply_record(E, &Record { seq: 1, at: at(10), body }, at(10));
             let was_cut_off = [5, 20].map(|until| {

@@ -9,7 +9,7 @@ use crate::manager::evaluate::site::{
     Absence, DoubtedPeriod, SIGNIFICANT, SiteOutage, SiteRecords, SiteTimeline,
 };
 use crate::model::maintenance::Span;
-use crate::model::record::{Body, Record};
+use crate::model::record::{Body, ClockDetail, Record};
 use crate::model::stats::Spans;
 use crate::model::{Epoch, PathEvidence, Wall};
 
@@ -62,7 +62,7 @@ impl SiteHistory {
         if self.has_passed_faults && self.records.has_run_after(epoch) {
             self.has_passed_faults = false;
         }
-        if let Body::Path { .. } = record.body {
+        if let Some(ClockDetail::Path(_)) = record.body.detail() {
             self.doubts.review_now();
         }
         if !matches!(record.body, Body::Result(_)) {
@@ -175,7 +175,11 @@ mod tests {
 
     fn record_path(history: &mut SiteHistory, second: u64, doubt: Option<Doubt>) {
         let path = PathState { doubt, ..PathState::default() };
-        let body = Body::Path { boot: "one".into(), up_ms: second * 1000, path };
+        let body = Body::Clock {
+            boot: "one".into(),
+            up_ms: second * 1000,
+            detail: ClockDetail::Path(path),
+        };
         history.apply_record(E, &Record { seq: second, at: at(second), body }, at(second));
     }
 

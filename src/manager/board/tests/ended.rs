@@ -95,7 +95,7 @@ fn an_earlier_outage_does_not_end_one_that_was_saved_on_a_wrong_clock() {
         play.board.shift_times(-86_400_000);
 
         let now = 80 + 10 * meanwhile.len() as u64;
-        play.restart_with(now, &[], |agent| agent.rows.clear());
+        play.restart_with(now, &[], |agent| agent.rows.states.clear());
         play.seq = 0;
         play.at_once(0, "a", &format!("+xxx++xxx{meanwhile}"));
         play.settle(now);

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::*;
+use crate::model::record::ClockDetail;
 
 /// Returns a board on which `host` and `pc` probe `web`, with the default quorum unless it `is_explicit`.
 fn play(host: &str, is_explicit: bool) -> Play {
@@ -31,11 +32,10 @@ fn run(play: &mut Play, from: u64, results: [(&str, &str); 2]) {
             }
             if letter.eq_ignore_ascii_case(&b'o') {
                 let text = "reached at the agent's own address".to_string();
-                bodies.push(Body::Note {
+                bodies.push(Body::Clock {
                     boot: String::new(),
                     up_ms: 0,
-                    target: name("web"),
-                    text,
+                    detail: ClockDetail::Note { target: name("web"), text },
                 });
             }
             for body in bodies {
@@ -76,7 +76,9 @@ fn an_outage_outlasts_a_restart_that_replays_only_failures() {
     run(&mut before, 10, [("pi", "O+++"), ("pc", "+xxx")]);
     let mut after = play("pi", false);
     run(&mut after, 9_000, [("pi", "+++o"), ("pc", "xxxx")]);
-    after.board.restore_memories(&name("pc"), &before.board.row_memories(&name("pc")));
+    let mut saved = before.board.saved_rows(&name("pc"));
+    saved.states.clear();
+    after.board.restore_rows(&name("pc"), &saved, Wall(0));
     after.settle(9_031);
     assert_eq!(
         after.board.timeline(&name("web")).unwrap().latest(),

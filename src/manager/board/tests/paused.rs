@@ -132,7 +132,7 @@ fn results_from_before_a_pause_do_not_return_with_a_restart() {
 
     let failures = [1, 2, 3].map(|seq| record(seq, 10 + 10 * seq, "db", 1, Some("refused")));
     play.restart_with(60, &failures, |agent| {
-        agent.rows.clone_from(&states);
+        agent.rows.states.clone_from(&states);
         agent.saved_at = at(41);
     });
     assert_eq!(play.verdict(61, "db"), State::Unknown);

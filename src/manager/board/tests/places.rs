@@ -53,7 +53,7 @@ fn a_target_that_a_place_cannot_reach_for_ten_minutes_is_partly_up() {
     let mut again = three();
     let mut agents = play.board.stored_agents(at(65 * MINUTE));
     // The states of rows only supplement a history.
-    agents.iter_mut().for_each(|agent| agent.rows.clear());
+    agents.iter_mut().for_each(|agent| agent.rows.states.clear());
     again.board = play.board.restarted(&play.fleet, &agents, &|_| Vec::new(), at(65 * MINUTE));
     minutes(&mut again, 65..80, "++x");
     assert_eq!(again.announced(), [""; 0]);

@@ -14,8 +14,7 @@ impl Board {
             verdicts: agent.history.doubts.verdicts.clone(),
             last_contact: agent.link.as_ref().and_then(|link| link.last_seen),
             was_away: agent.history.has_open_absence(),
-            rows: self.row_states(&agent.name),
-            memories: self.row_memories(&agent.name),
+            rows: self.saved_rows(&agent.name),
             saved_at: now,
         }))
     }

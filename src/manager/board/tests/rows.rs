@@ -7,6 +7,7 @@ use super::*;
 use crate::fleet::Settings;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
+use crate::model::record::ClockDetail;
 use crate::model::record::TargetSummary;
 use crate::model::stats::{Ratio, RecentStats};
 
@@ -241,7 +242,8 @@ fn the_state_of_a_row_survives_a_restart() {
             let record = record(seq, 10 * seq, "web", 1, (letter == 'x').then_some("refused"));
             play.board.replay_record(&name("a"), E, &record, |at| at, at(45));
         }
-        play.board.restore_row(&name("a"), &known, Wall(0));
+        let saved = crate::manager::board::SavedRows { states: vec![known], memories: Vec::new() };
+        play.board.restore_rows(&name("a"), &saved, Wall(0));
         assert_eq!(play.state(45), expected, "{results}");
     }
 }
@@ -313,7 +315,7 @@ fn results_after_the_clock_is_set_back_follow_older_summaries() {
     let results: Vec<(Wall, u64)> = (1..20).map(|i| (at(10 * i), 1_000)).collect();
     let of = vec![TargetSummary::from_results(name("web"), &results)];
     let summary = Body::Summary { first: 1, of };
-    let clock = Body::Clock { boot: "b".into(), up_ms: 9 };
+    let clock = Body::Clock { boot: "b".into(), up_ms: 9, detail: ClockDetail::Set };
     play.board.record(
         &name("a"),
         E,

@@ -7,6 +7,7 @@ use crate::manager::evaluate::site::{SiteCause, Verdict};
 use crate::manager::gate::Rule;
 use crate::model::line::{LineAddresses, LineEvidence, LineQuality, LossPlace};
 use crate::model::maintenance::Span;
+use crate::model::record::ClockDetail;
 use crate::model::symptom::{Grade, LineCondition, Symptom, SymptomRecord};
 use crate::model::{Doubt, Id, PathEvidence, PathFault, PathState};
 
@@ -104,14 +105,14 @@ fn answer(second: u64) -> Body {
 }
 
 fn path_record(path: PathState) -> Body {
-    Body::Path { boot: "one".into(), up_ms: 0, path }
+    Body::Clock { boot: "one".into(), up_ms: 0, detail: ClockDetail::Path(path) }
 }
 
 /// Returns a board whose agent `a` has probed `web` at `host` until it was lost.
 fn lost_branch(agents: &[&str], host: &str) -> Play {
     let mut play = Play::new(agents, &["web"], MAJORITY).only("web", "a").at_addresses(&[host]);
     play.locate("a", "198.51.100.2");
-    play.deliver(E, 0, Body::Clock { boot: "one".into(), up_ms: 0 }, 0);
+    play.deliver(E, 0, Body::Clock { boot: "one".into(), up_ms: 0, detail: ClockDetail::Set }, 0);
     play.rows(80, "a", "+ + +");
     play.lose("a");
     play.about_agent();
@@ -145,7 +146,12 @@ fn a_restart_is_attributed_to_the_host_or_the_agent() {
         let mut play = lost_branch(&["a"], "10.0.0.7");
         play.regain("a", Epoch(2), 3, None);
         play.deliver(Epoch(2), 288, Body::Start { version: String::new() }, 290);
-        play.deliver(Epoch(2), 288, Body::Clock { boot: boot.into(), up_ms: 9_000 }, 290);
+        play.deliver(
+            Epoch(2),
+            288,
+            Body::Clock { boot: boot.into(), up_ms: 9_000, detail: ClockDetail::Set },
+            290,
+        );
         play.deliver(Epoch(2), 289, answer(289), 290);
         assert_eq!(play.about_agent(), [format!("{cause} for 3m8s; agent a is back")]);
     }
@@ -159,7 +165,12 @@ fn a_replaced_machine_is_neither_a_reboot_nor_a_restart() {
         play.change_link("a", 290, |link| link.id = Some(Id(2)));
         play.regain("a", Epoch(2), 3, None);
         play.deliver(Epoch(2), 288, Body::Start { version: String::new() }, 290);
-        play.deliver(Epoch(2), 288, Body::Clock { boot: boot.into(), up_ms: 9_000 }, 290);
+        play.deliver(
+            Epoch(2),
+            288,
+            Body::Clock { boot: boot.into(), up_ms: 9_000, detail: ClockDetail::Set },
+            290,
+        );
         play.deliver(Epoch(2), 289, answer(289), 290);
         assert_eq!(
             play.about_agent(),
@@ -276,8 +287,11 @@ fn a_manager_without_a_line_to_watch_is_not_said_to_be_guessing() {
         let mut play = Play::new(&[agent, "b"], &["web"], MAJORITY).only("web", prober);
         let addresses = LineAddresses { lan: own_address.parse().ok(), ..LineAddresses::default() };
         let evidence = LineEvidence::Addresses(addresses);
-        let body =
-            Body::Line { boot: "one".into(), up_ms: 0, path: PathState::default(), evidence };
+        let body = Body::Clock {
+            boot: "one".into(),
+            up_ms: 0,
+            detail: ClockDetail::Line { path: PathState::default(), evidence },
+        };
         play.board.record(&name(agent), E, &Record { seq: 1, at: at(1), body }, |at| at, at(1));
         play.change_link(agent, 2, |link| link.path = GUESSING);
         let is_guessing = play.board.snapshot(at(2)).agents[0].is_guessing;
@@ -708,7 +722,12 @@ fn a_restart_of_the_agent_does_not_explain_the_absence_that_follows_it() {
         let mut play = lost_branch(&["a"], "10.0.0.7");
         play.regain("a", Epoch(2), 2, GUESSING);
         play.deliver(Epoch(2), started, Body::Start { version: String::new() }, 290);
-        play.deliver(Epoch(2), started, Body::Clock { boot: "one".into(), up_ms: 0 }, 290);
+        play.deliver(
+            Epoch(2),
+            started,
+            Body::Clock { boot: "one".into(), up_ms: 0, detail: ClockDetail::Set },
+            290,
+        );
         assert_eq!(play.causes("a"), [expected], "{started}");
     }
 }
@@ -734,7 +753,11 @@ fn quality(degraded: bool, place: LossPlace) -> Body {
     let quality =
         LineQuality { ms: 60_000, sent: 30, lost, degraded, place, ..LineQuality::default() };
     let evidence = LineEvidence::Quality(quality.into());
-    Body::Line { boot: "one".into(), up_ms: 0, path: PathState::default(), evidence }
+    Body::Clock {
+        boot: "one".into(),
+        up_ms: 0,
+        detail: ClockDetail::Line { path: PathState::default(), evidence },
+    }
 }
 
 #[test]
@@ -790,7 +813,11 @@ fn poor_minute(symptom: Symptom, place: LossPlace, second: u64) -> Body {
         amount: 5,
     });
     let evidence = LineEvidence::Quality(quality.into());
-    Body::Line { boot: "one".into(), up_ms: 0, path: PathState::default(), evidence }
+    Body::Clock {
+        boot: "one".into(),
+        up_ms: 0,
+        detail: ClockDetail::Line { path: PathState::default(), evidence },
+    }
 }
 
 #[test]
@@ -823,7 +850,12 @@ fn a_job_that_misses_its_turn_just_after_a_power_cut_is_announced_at_once() {
     play.show(130);
     play.regain("a", Epoch(2), 3, None);
     play.deliver(Epoch(2), 288, Body::Start { version: String::new() }, 290);
-    play.deliver(Epoch(2), 288, Body::Clock { boot: "two".into(), up_ms: 9_000 }, 290);
+    play.deliver(
+        Epoch(2),
+        288,
+        Body::Clock { boot: "two".into(), up_ms: 9_000, detail: ClockDetail::Set },
+        290,
+    );
     for second in (290..=330).step_by(10) {
         for target in ["backup", "web"] {
             let body = record(0, second, target, 0, Some("timed out")).body;

@@ -19,7 +19,7 @@ use crate::fleet::FleetAgent;
 use crate::link::protocol::{self, Message, Offer, Status};
 use crate::model::heartbeat::{KnownCheckIn, SecretHash};
 use crate::model::line::LineSettings;
-use crate::model::record::Body;
+use crate::model::record::{Body, ClockDetail};
 use crate::model::{ContentHash, Mono, Name, Revision, Target, micros};
 use crate::sys::{clock, threads};
 
@@ -292,7 +292,9 @@ impl Inner {
 
     /// Keeps the check-in in a record, if it has one. A change of outcome is saved promptly.
     pub(super) fn remember_check_in(&mut self, body: &Body) {
-        let (Body::CheckIn { target, run, .. }, Some(config)) = (body, &self.wanted) else {
+        let (Some(ClockDetail::CheckIn { target, run }), Some(config)) =
+            (body.detail(), &self.wanted)
+        else {
             return;
         };
         let Some(&secret_hash) = config.heartbeats.get(target) else { return };

@@ -546,8 +546,7 @@ impl Link {
         }
         let now = self.manager.now();
         let board = self.manager.board();
-        let states = board.row_states(&self.name);
-        let memories = board.row_memories(&self.name);
+        let rows = board.saved_rows(&self.name);
         if let Some(has_backlog) = board.has_backlog(&self.name, now) {
             inner.state.has_backlog = has_backlog;
             if !has_backlog {
@@ -556,13 +555,13 @@ impl Link {
         }
         drop(board);
         inner.state.saved = now;
-        let state = AgentState { states, memories, ..inner.state.clone() };
+        let state = AgentState { rows, ..inner.state.clone() };
         inner.saved_checksum = Some(inner.state.clone().checksum_without_progress());
         let was_due = std::mem::take(&mut inner.is_save_due);
         // Release the lock, because saving can take seconds and would block incoming results.
         drop(inner);
         let saved = state.save(self.manager.data(), &self.name);
-        memory::release(state.states);
+        memory::release(state.rows.states);
         if saved.is_err() {
             let mut inner = lock(&self.inner);
             inner.unsaved = true;

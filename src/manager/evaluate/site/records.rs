@@ -20,7 +20,7 @@ use crate::manager::evaluate::suppression::Suppression;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::line::LineEvidence;
 use crate::model::maintenance::Span;
-use crate::model::record::{Body, Record, SeqSpan, SkipReason};
+use crate::model::record::{Body, ClockDetail, Record, SeqSpan, SkipReason};
 use crate::model::stats::Spans;
 use crate::model::{Doubt, Epoch, INTERVAL_DEFAULT, PathEvidence, PathFault, PathState, Wall};
 
@@ -198,7 +198,7 @@ impl SiteRecords {
                 run.has_start = true;
                 self.line.restart(at);
             }
-            Body::Line { evidence, path, .. } => {
+            Body::Clock { detail: ClockDetail::Line { path, evidence }, .. } => {
                 if let LineEvidence::Quality(quality) = evidence {
                     self.line.coverage.apply(quality, path, at);
                     run.has_far_ends = quality.private || self.line.coverage.continues_after(at);
@@ -208,9 +208,11 @@ impl SiteRecords {
                     matches!(evidence, LineEvidence::Quality(quality) if quality.gateway.is_some());
                 self.line.apply(evidence, at, offset_ms);
             }
-            Body::Clock { boot, up_ms } => run.apply_clock(boot, *up_ms, at),
+            Body::Clock { boot, up_ms, detail: ClockDetail::Set } => {
+                run.apply_clock(boot, *up_ms, at)
+            }
             Body::Began { interval, resumed: true, .. } => run.resume_target(*interval),
-            Body::Path { path, .. } => {
+            Body::Clock { detail: ClockDetail::Path(path), .. } => {
                 // A manager has disproved the agent's guess that its internet connection was down.
                 // Discard that outage, and the periods in which failed probes were blamed on it.
                 if let Some(guess) = run.line.take_if(|_| path.overruled) {

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::model::line::{GatewayQuality, LineAddresses, LineEvidence, LineQuality};
-use crate::model::record::{Body, GapReason, Record, SkipReason, TargetSummary};
+use crate::model::record::{Body, ClockDetail, GapReason, Record, SkipReason, TargetSummary};
 use crate::model::{Epoch, Name, PathFault, PathState, Phases, Router, Sample};
 
 const ZERO: u64 = 1_000_000_000;
@@ -43,7 +43,10 @@ impl Script {
         self.epoch += 1;
         self.seq = 0;
         self.put(second, Body::Start { version: String::new() });
-        self.put(second, Body::Clock { boot: boot.into(), up_ms: up * 1000 })
+        self.put(
+            second,
+            Body::Clock { boot: boot.into(), up_ms: up * 1000, detail: ClockDetail::Set },
+        )
     }
 
     fn start(&mut self, second: u64, boot: &str, up: u64) -> &mut Script {
@@ -82,7 +85,14 @@ impl Script {
         let quality = LineQuality { ms: 60_000, sent, ..LineQuality::default() };
         let evidence = LineEvidence::Quality(Box::new(quality));
         let path = PathState::default();
-        self.put(second, Body::Line { boot: "a".into(), up_ms: 0, path, evidence })
+        self.put(
+            second,
+            Body::Clock {
+                boot: "a".into(),
+                up_ms: 0,
+                detail: ClockDetail::Line { path, evidence },
+            },
+        )
     }
 
     /// Records the state of the path. `lan` and `line` are the times since which they are down.
@@ -134,7 +144,10 @@ impl Script {
     }
 
     fn state(&mut self, second: u64, path: PathState) -> &mut Script {
-        self.put(second, Body::Path { boot: "a".into(), up_ms: 0, path })
+        self.put(
+            second,
+            Body::Clock { boot: "a".into(), up_ms: 0, detail: ClockDetail::Path(path) },
+        )
     }
 
     fn lose(&mut self, count: u64) -> &mut Script {
@@ -639,7 +652,14 @@ fn a_failed_lan_hides_only_short_failures_if_the_agent_measures_its_gateway() {
         for evidence in [LineEvidence::Addresses(addresses), LineEvidence::Quality(quality.into())]
         {
             let path = PathState::default();
-            script.put(100, Body::Line { boot: "a".into(), up_ms: 0, path, evidence });
+            script.put(
+                100,
+                Body::Clock {
+                    boot: "a".into(),
+                    up_ms: 0,
+                    detail: ClockDetail::Line { path, evidence },
+                },
+            );
         }
         script.path(130, Some(105), None).path(170, None, None);
 

@@ -201,7 +201,7 @@ impl<C: Statistics> HistoryWindow<C> {
             cancellation::check()?;
             let stored = StoredHistory::open(&self.data, agent, id)?;
             self.connections.insert(agent.clone(), stored.state.site_context(stored.state.saved));
-            for memory in &stored.state.memories {
+            for memory in &stored.state.rows.memories {
                 if let (Some(target), Some(at)) =
                     (self.scope.catalogue.by_id(memory.id), memory.reached_at)
                 {

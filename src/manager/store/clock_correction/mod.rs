@@ -37,7 +37,7 @@ use crate::link::protocol::{EpochRange, Fork, HostUptime};
 use crate::manager::board::MAX_CLOCK_SKEW_MS;
 use crate::manager::evaluate::clock_step::ClockAge;
 use crate::manager::store::agent_state::{self, AgentState, ClockSetting};
-use crate::model::record::{Body, Record};
+use crate::model::record::{Body, ClockDetail, Record};
 use crate::model::{Epoch, Id, Name, Wall};
 use crate::sys::clock::steady::NEVER_SET;
 use crate::sys::files::{self, Stamp};
@@ -405,6 +405,7 @@ impl AgentState {
             ahead_ms: booted_ms.map(|booted_ms| common.base_ms.saturating_sub(booted_ms)),
             is_estimate: None,
             is_settled: measured.and_then(|set| set.is_settled),
+            is_stored: false,
             ..common.clone()
         };
         self.clock_sets.insert(parent_index + 1, set);
@@ -414,12 +415,16 @@ impl AgentState {
     /// is a `clock` record, or stands in for a lost one.
     pub(crate) fn record_clock_evidence(&mut self, epoch: Epoch, record: &Record) -> bool {
         match &record.body {
-            Body::Clock { boot, up_ms } => {
+            Body::Clock { boot, up_ms, detail: ClockDetail::Set } => {
                 self.record_clock_step(epoch, record, boot_name(boot, epoch), *up_ms);
                 true
             }
             // These repeat the clock's setting, which matters if a gap has hidden a step.
-            Body::Path { boot, up_ms, .. } | Body::Line { boot, up_ms, .. } => {
+            Body::Clock {
+                boot,
+                up_ms,
+                detail: ClockDetail::Path(_) | ClockDetail::Line { .. },
+            } => {
                 self.record_clock_step(epoch, record, boot_name(boot, epoch), *up_ms);
                 self.clock_sets.iter().any(|set| set.epoch == epoch && set.seq == record.seq)
             }
@@ -438,11 +443,9 @@ impl AgentState {
 
     /// Records that `records` of `epoch` are written to the history.
     pub(crate) fn mark_stored(&mut self, epoch: Epoch, records: &[Record]) {
-        let is_stored = |step: &(Epoch, u64)| {
-            self.stored_steps.contains(step) || records.iter().any(|new| *step == (epoch, new.seq))
-        };
-        let steps = self.clock_sets.iter().map(|set| (set.epoch, set.seq));
-        self.stored_steps = steps.filter(is_stored).collect();
+        for set in self.clock_sets.iter_mut().filter(|set| set.epoch == epoch) {
+            set.is_stored = set.is_stored || records.iter().any(|record| record.seq == set.seq);
+        }
     }
 
     /// Finds the `ClockSetting` that applies to `record`, and extends its range of host uptimes
@@ -476,9 +479,7 @@ impl AgentState {
                 && set.boot == boot
                 && set.base_ms == base_ms
                 && set.up_ms.is_some_and(|(first, _)| first == up_ms);
-            set.epoch == epoch
-                || !is_same_record
-                || self.stored_steps.contains(&(set.epoch, set.seq))
+            set.epoch == epoch || !is_same_record || set.is_stored
         });
 
         // If the run's first `clock` record was lost, a keepalive from before this step is the only

@@ -3,6 +3,7 @@
 use super::*;
 use crate::manager::evaluate::clock_step::ClockStep;
 use crate::manager::store::replay::tests::made::result;
+use crate::model::record::ClockDetail;
 
 const ID: Id = Id(7);
 /// True time when each play begins.
@@ -167,7 +168,7 @@ impl Play {
         if self.recorded.is_none_or(|before| (self.ahead - before).abs() > 500) {
             self.recorded = Some(self.ahead);
             let HostUptime { boot, up_ms } = self.up();
-            self.record(Body::Clock { boot, up_ms });
+            self.record(Body::Clock { boot, up_ms, detail: ClockDetail::Set });
         }
     }
 
@@ -631,7 +632,7 @@ fn a_stored_clock_step_still_counts_if_a_fork_repeats_it() {
     play.runs(HOUR);
     let set = play.state.clock_sets.last().unwrap().clone();
     let (up_ms, _) = set.up_ms.unwrap();
-    let body = Body::Clock { boot: set.boot, up_ms };
+    let body = Body::Clock { boot: set.boot, up_ms, detail: ClockDetail::Set };
     let step = Record { seq: set.seq, at: Wall(up_ms).offset_by(set.base_ms), body };
     play.state.mark_stored(set.epoch, std::slice::from_ref(&step));
     play.state.record_clock_evidence(Epoch(99), &step);
@@ -692,7 +693,7 @@ fn a_path_record_reveals_a_step_whose_clock_record_is_lost() {
         play.runs(60 * S);
         play.waiting.clear();
         let HostUptime { boot, up_ms } = play.up();
-        play.record(Body::Path { boot, up_ms, path: Default::default() });
+        play.record(Body::Clock { boot, up_ms, detail: ClockDetail::Path(Default::default()) });
         let (epoch, path, _) = play.waiting[0].clone();
         play.runs(60 * S);
         play.connects();
@@ -715,6 +716,7 @@ fn what_an_earlier_version_worked_out_stays() {
         ahead_ms: Some(ahead_ms),
         is_estimate,
         is_settled: Some(true),
+        is_stored: false,
     };
     let now = 1_800_000_000_000;
     let state = AgentState {
@@ -735,7 +737,9 @@ fn what_an_earlier_version_worked_out_stays() {
 fn a_step_does_not_move_earlier_results_if_the_first_clock_record_is_lost() {
     let mut play = Play::new(0);
     play.runs(60 * S);
-    play.waiting.retain(|(_, record, _)| !matches!(record.body, Body::Clock { .. }));
+    play.waiting.retain(|(_, record, _)| {
+        !matches!(record.body, Body::Clock { detail: ClockDetail::Set, .. })
+    });
     play.connects();
     play.runs(60 * S);
     play.ahead += HOUR;
@@ -913,7 +917,7 @@ fn a_run_that_arrives_late_stays_with_its_boot() {
         let mut state =
             AgentState { announced_epochs: listed.map(range).into(), ..AgentState::default() };
         for (run, boot) in [(1, "a"), (2, "b"), (3, "c"), (9, "a")] {
-            let body = Body::Clock { boot: boot.into(), up_ms: run };
+            let body = Body::Clock { boot: boot.into(), up_ms: run, detail: ClockDetail::Set };
             state.record_clock_evidence(Epoch(run), &Record { seq: 2, at: Wall(START), body });
         }
         assert_eq!(state.clock_sets.iter().map(|set| set.epoch.0).collect::<Vec<_>>(), expected);
@@ -926,7 +930,7 @@ fn a_path_record_stands_in_for_a_lost_clock_record() {
     play.waiting.clear();
     play.runs(60 * S);
     let HostUptime { boot, up_ms } = play.up();
-    play.record(Body::Path { boot, up_ms, path: Default::default() });
+    play.record(Body::Clock { boot, up_ms, detail: ClockDetail::Path(Default::default()) });
     play.ahead = 0;
     play.runs(60 * S);
     play.connects();

@@ -3,7 +3,6 @@
 //! The API returns the same documents as `status --json` and `report --json`, plus outages and
 //! target details. Silences are the only thing that it can change, and that requires the token.
 
-use std::slice::from_ref;
 use std::time::Duration;
 
 use super::public_names::DisplayNames;
@@ -22,7 +21,7 @@ use crate::sys::threads::lock;
 use crate::fleet::Selection;
 use crate::manager::history::trends::WINDOWS;
 use crate::manager::silences::{
-    Cause, DURATION_MAX, MutePeriod, SilenceRequest, all_up, parse_duration, parse_note,
+    Cause, DURATION_MAX, MutePeriod, NewSilence, SilenceRequest, all_up, parse_duration, parse_note,
 };
 use crate::model::maintenance::{AGENT, GROUP, Pattern, Span};
 use crate::model::stats::charts::{Probes, Series};
@@ -154,10 +153,10 @@ fn create_silence(web: &Web, request: &Request, origin: String) -> Result<()> {
         if note.is_empty() { (origin, String::new()) } else { (note, format!(" ({origin})")) };
 
     let targets = vec![target.clone()];
-    let silence = SilenceRequest::Silence { targets, from, until, until_up, note };
     // The pages name a group or an agent only in the button that silences a site and its devices.
-    let whole_sites = if is_from_own_page(request) { from_ref(&target) } else { &[] };
-    match web.core.mute_with(&silence, &log_suffix, None, whole_sites) {
+    let whole_sites = if is_from_own_page(request) { targets.clone() } else { Vec::new() };
+    let new = NewSilence { targets, whole_sites, from, until, until_up, note, zone: None };
+    match web.core.mute(&SilenceRequest::Silence(new), &log_suffix) {
         Ok(_) => Ok(()),
         Err(error) if until_up && from.is_none() && is_up(web, &target) => {
             Err(Reply::text(409, &error.to_string()))

@@ -96,7 +96,7 @@ fn row_link(view: &View, status: &TargetStatus<'_>, duration: &str, label: &str)
 /// Formats a period such as `until 14:00 CET`, with its start if that is still to come.
 fn describe_period(view: &View, silence: &MutePeriod) -> Html {
     let time = |at: Wall| time_element(at, view.now, &view.zone);
-    let end = if silence.until_up.is_some() { html!("up again") } else { time(silence.until) };
+    let end = if silence.until_up { html!("up again") } else { time(silence.until) };
     if silence.from > view.now {
         return html!("from {} until {}", time(silence.from), end);
     }

@@ -25,6 +25,7 @@ use crate::manager::alerts::receiver::{Receiver, ReceiverState};
 use crate::manager::evaluate::site::LineState;
 use crate::model::alert::Notification;
 use crate::model::line::{LineAddresses, LineEvidence, LineQuality, LineStatus, LossPlace};
+use crate::model::record::ClockDetail;
 use crate::model::stats::Spans;
 use crate::model::symptom::{Grade, LineCondition, Symptom, SymptomRecord};
 use crate::model::wording::{Status, assert_plain};
@@ -171,7 +172,10 @@ impl Site {
 
     fn put_evidence(&mut self, second: u64, evidence: LineEvidence) {
         let (boot, up_ms) = self.clock(second);
-        self.put(second, Body::Line { boot, up_ms, path: self.path, evidence });
+        self.put(
+            second,
+            Body::Clock { boot, up_ms, detail: ClockDetail::Line { path: self.path, evidence } },
+        );
     }
 
     fn run_agent(&mut self, script: &Script, fleet: &Fleet, second: u64) {
@@ -199,7 +203,7 @@ impl Site {
         let path = self.path_state(script, &targets, second);
         if std::mem::replace(&mut self.path, path) != path {
             let (boot, up_ms) = self.clock(second);
-            self.put(second, Body::Path { boot, up_ms, path });
+            self.put(second, Body::Clock { boot, up_ms, detail: ClockDetail::Path(path) });
         }
         self.measure_line(script, second);
         if second % interval.as_secs() == 0 && !script.has(&self.name, &["rejected"], second) {
@@ -216,7 +220,7 @@ impl Site {
         self.line = LineStatus::default();
         self.put(second, Body::Start { version: String::new() });
         let (boot, up_ms) = self.clock(second);
-        self.put(second, Body::Clock { boot, up_ms });
+        self.put(second, Body::Clock { boot, up_ms, detail: ClockDetail::Set });
         for FleetTarget { name, address, .. } in targets {
             let (target, address) = (name.clone(), address.clone());
             self.put(second, Body::Began { target, address, interval, resumed: self.epoch > 1 });

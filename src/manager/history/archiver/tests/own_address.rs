@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::json;
-use crate::manager::board::RowMemory;
+use crate::manager::board::{RowMemory, SavedRows};
 
 fn hours_down(data: &Data, period: Span) -> u64 {
     let text = data.report(period, &Selection::default()).render(Format::Json);
@@ -18,8 +18,11 @@ fn the_outage_is_in_every_period_and_outlasts_the_records() {
     let data = Data::new(&World::with_unplugged_host(), None);
     let id = data.fleet.catalogue.get(&name("web")).unwrap().id;
     let memory = RowMemory { id, reached_at: Some(Wall(START)), ..RowMemory::default() };
-    let state =
-        AgentState { id: Some(AGENTS[0].1), memories: vec![memory], ..AgentState::default() };
+    let state = AgentState {
+        id: Some(AGENTS[0].1),
+        rows: SavedRows { memories: vec![memory], states: Vec::new() },
+        ..AgentState::default()
+    };
     fs::create_dir_all(data.path().join("agents")).unwrap();
     state.save(data.path(), &name("attic")).unwrap();
 

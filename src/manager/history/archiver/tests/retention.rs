@@ -4,6 +4,7 @@ use super::*;
 use crate::fleet::{KeyRule, parse_fleet};
 use crate::manager::command::export;
 use crate::model::line::LineEvidence;
+use crate::model::record::ClockDetail;
 use crate::model::{Epoch, Failure, FailureKind};
 
 fn record_bytes_of(data: &Data, id: Id) -> u64 {
@@ -190,7 +191,10 @@ fn a_former_customers_records_and_address_go_when_others_of_that_age_have_gone()
                 sample.failure =
                     Some(Failure { why: FailureKind::Refused, text: "out of paper".into() });
             }
-            Body::Line { evidence: LineEvidence::Addresses(addresses), .. } => {
+            Body::Clock {
+                detail: ClockDetail::Line { evidence: LineEvidence::Addresses(addresses), .. },
+                ..
+            } => {
                 addresses.public = Some([192, 0, 2, 77].into());
                 addresses.lan = addresses.public;
             }
@@ -249,7 +253,11 @@ fn a_new_agent_does_not_inherit_the_address_of_a_forgotten_one_of_its_name() {
     let _time = time::start(1);
     let mut world = World::calm();
     for (_, body) in world.runs[..3].iter_mut().flat_map(|run| &mut run.records) {
-        if let Body::Line { evidence: LineEvidence::Addresses(addresses), .. } = body {
+        if let Body::Clock {
+            detail: ClockDetail::Line { evidence: LineEvidence::Addresses(addresses), .. },
+            ..
+        } = body
+        {
             addresses.public = Some([192, 0, 2, 77].into());
         }
     }

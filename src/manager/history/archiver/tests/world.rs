@@ -9,7 +9,7 @@ use crate::fleet::{Fleet, KeyRule, parse_fleet};
 use crate::manager::store::replay::tests::made::{self, name};
 use crate::model::line::{LineAddresses, LineEvidence, LineLatency, LineQuality};
 use crate::model::maintenance::Span;
-use crate::model::record::Body;
+use crate::model::record::{Body, ClockDetail};
 use crate::model::stats::Spans;
 use crate::model::{Epoch, Id, PathEvidence, PathFault, PathState, Wall};
 use crate::sys::clock::simulated::SeededRng;
@@ -143,7 +143,14 @@ impl World {
                 let text = "reached at the agent's own address".to_string();
                 let boot = format!("boot-{}", Epoch(1));
                 let up_ms = at.0 - START + 5_000;
-                records.push((at, Body::Note { boot, up_ms, target: name("web"), text }));
+                records.push((
+                    at,
+                    Body::Clock {
+                        boot,
+                        up_ms,
+                        detail: ClockDetail::Note { target: name("web"), text },
+                    },
+                ));
             }
             records.push((at, body));
         }
@@ -189,7 +196,7 @@ impl World {
         let boot = format!("boot-{epoch}");
         let mut records = vec![
             (span.from, made::start()),
-            (span.from, Body::Clock { boot: boot.clone(), up_ms: 5_000 }),
+            (span.from, Body::Clock { boot: boot.clone(), up_ms: 5_000, detail: ClockDetail::Set }),
         ];
         let mut probed = [const { None }; TARGETS.len()];
         for at in (span.from.0..span.until.0).step_by(STEP as usize).map(Wall) {
@@ -200,10 +207,20 @@ impl World {
                 .map(|since| PathFault { since, evidence: PathEvidence::Provider });
             let path = PathState { line, ..PathState::default() };
             if line.is_some() || faults.cuts.contains(at.offset_by(-1)) {
-                records.push((at, Body::Path { boot: boot.clone(), up_ms, path }));
+                records.push((
+                    at,
+                    Body::Clock { boot: boot.clone(), up_ms, detail: ClockDetail::Path(path) },
+                ));
             }
             for evidence in self.line_evidence(at, at == span.from, since(&faults.lossy)) {
-                records.push((at, Body::Line { boot: boot.clone(), up_ms, path, evidence }));
+                records.push((
+                    at,
+                    Body::Clock {
+                        boot: boot.clone(),
+                        up_ms,
+                        detail: ClockDetail::Line { path, evidence },
+                    },
+                ));
             }
             let fleet = self.fleet_at(at);
             for (index, (_, address)) in TARGETS.iter().enumerate().skip(2 * agent) {

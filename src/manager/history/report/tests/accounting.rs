@@ -8,6 +8,7 @@ use crate::manager::history::report::ledger::TimeTotals;
 use crate::manager::history::site_totals;
 use crate::manager::store::agent_state::history_dir;
 use crate::manager::store::replay::replay_period;
+use crate::model::record::ClockDetail;
 use crate::model::record::GapReason;
 use crate::model::{Failure, FailureKind, PathEvidence, PathFault, PathState};
 use crate::sim::scaled;
@@ -63,7 +64,7 @@ fn write_script(data: &Path, id: u64, agent: &str, from: Wall, script: &str) {
             run_count += 1;
             let mut history = epoch(data, Id(id), run_count, Epoch(id * 1_000 + run_count), 4_096);
             history.put(at, start());
-            history.put(at, Body::Clock { boot: boot.clone(), up_ms });
+            history.put(at, Body::Clock { boot: boot.clone(), up_ms, detail: ClockDetail::Set });
             let begin = if run_count == 1 { began } else { goes_on };
             for target in TARGETS {
                 history.put(at, begin(target, Duration::from_secs(60)));
@@ -73,7 +74,7 @@ fn write_script(data: &Path, id: u64, agent: &str, from: Wall, script: &str) {
         if (letter == 'l') != (previous == 'l') {
             let fault = PathFault { since: at, evidence: PathEvidence::Provider };
             let path = PathState { line: (letter == 'l').then_some(fault), ..PathState::default() };
-            history.put(at, Body::Path { boot, up_ms, path });
+            history.put(at, Body::Clock { boot, up_ms, detail: ClockDetail::Path(path) });
         }
         write_minute(history, at, letter);
         previous = letter;
@@ -264,7 +265,10 @@ fn the_unsynced_results_before_a_power_cut_do_not_make_a_report_incomplete() {
     for (order, from, until) in [(1, 2_000, 700), (2, 300, 0)] {
         let mut history = epoch(data.path(), Id(7), order, Epoch(order), ONE_SEGMENT);
         history.put(ago(from * S), start());
-        history.put(ago(from * S), Body::Clock { boot: order.to_string(), up_ms: 5_000 });
+        history.put(
+            ago(from * S),
+            Body::Clock { boot: order.to_string(), up_ms: 5_000, detail: ClockDetail::Set },
+        );
         history.put(ago(from * S), goes_on("web", TEN));
         probe(&mut history, from, until, true);
         if order == 1 {

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::manager::store::agent_state::AgentState;
-use crate::model::record::Body;
+use crate::model::record::{Body, ClockDetail};
 
 #[test]
 fn a_clock_that_is_off_is_corrected() {
@@ -28,6 +28,7 @@ fn a_clock_that_is_off_is_corrected() {
         ahead_ms: None,
         is_estimate: None,
         is_settled: None,
+        is_stored: false,
     };
     state.clock_sets = vec![set];
     state.boots = vec![("b".into(), 8_000)];
@@ -41,7 +42,8 @@ fn a_clock_that_is_off_is_corrected() {
 
 #[test]
 fn records_from_before_a_clock_change_get_the_right_time() {
-    let clock = |up_s: u64| Body::Clock { boot: "b".into(), up_ms: up_s * S };
+    let clock =
+        |up_s: u64| Body::Clock { boot: "b".into(), up_ms: up_s * S, detail: ClockDetail::Set };
     // The host booted 1,000 s ago, with its clock in 1970. The network set it right 700 s ago.
     // Somebody set it back by an hour 300 s ago, by mistake.
     let in_1970 = |left: u64| Wall((1_000 - left) * S);

@@ -3,6 +3,7 @@
 use super::customers::{PERIOD, assert_has, customers, fleet_after, operators, probed, words};
 use super::*;
 use crate::model::heartbeat::WAITING;
+use crate::model::record::ClockDetail;
 use crate::model::record::{GapReason, TargetSummary};
 use crate::model::{Failure, FailureKind};
 
@@ -55,7 +56,10 @@ fn the_wait_for_a_first_check_in_keeps_its_cause_before_any_gap() {
             |data, _| {
                 let mut next = epoch(data, Id(7), 2, Epoch(2), ONE_SEGMENT);
                 next.put(ago(100 * S), start());
-                next.put(ago(100 * S), Body::Clock { boot: "a".into(), up_ms: 9_000 * S });
+                next.put(
+                    ago(100 * S),
+                    Body::Clock { boot: "a".into(), up_ms: 9_000 * S, detail: ClockDetail::Set },
+                );
                 next.put(ago(100 * S), goes_on("job", TEN));
                 next.put(ago(100 * S), result("job", ago(100 * S), true));
             },

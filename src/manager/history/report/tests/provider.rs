@@ -7,6 +7,7 @@ use crate::manager::evaluate::site::{DegradedPeriod, SiteCause, SiteOutage, Site
 use crate::manager::view::report::hours::{HourState, grid};
 use crate::manager::view::report::line_findings::LineFindings;
 use crate::model::line::{GatewayQuality, LineEvidence, LineLatency, LineQuality, LossPlace};
+use crate::model::record::ClockDetail;
 use crate::model::stats::Ratio;
 use crate::model::symptom::{Grade, LineCondition, Symptom, SymptomRecord};
 use crate::model::{PathEvidence, PathFault, PathState};
@@ -60,13 +61,20 @@ pub(super) fn report_with_faults(
     run.put(from, start());
     for at in (from.0 + RECORD..=until.0).step_by(RECORD as usize).map(Wall) {
         for path in fault(at).into_iter().flat_map(|path| [path, PathState::default()]) {
-            run.put(at, Body::Path { boot: String::new(), up_ms: 0, path });
+            run.put(
+                at,
+                Body::Clock { boot: String::new(), up_ms: 0, detail: ClockDetail::Path(path) },
+            );
         }
         let measured = quality(at).map(|quality| LineEvidence::Quality(quality.into()));
         let evidence = measured.unwrap_or(LineEvidence::Lans(Vec::new()));
         run.put(
             at,
-            Body::Line { boot: String::new(), up_ms: 0, path: PathState::default(), evidence },
+            Body::Clock {
+                boot: String::new(),
+                up_ms: 0,
+                detail: ClockDetail::Line { path: PathState::default(), evidence },
+            },
         );
     }
     let fleet = Arc::new(fleet());

@@ -9,6 +9,7 @@ use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;
 use crate::manager::store::agent_state::AgentState;
 use crate::model::line::{Hop, LineAddresses, LineEvidence, LineQuality, Trace};
+use crate::model::record::ClockDetail;
 use crate::model::stats::charts::Charts;
 use crate::model::{Failure, FailureKind, PathEvidence, PathFault, PathState};
 use crate::sys::clock::simulated as time;
@@ -20,7 +21,10 @@ fn boot(data: &Path, order: u64, left: u64, segment_bytes: u64) -> Writing {
     called(data, Id(7), "attic");
     let mut run = epoch(data, Id(7), order, Epoch(order), segment_bytes);
     run.put(ago(left * S), start());
-    run.put(ago(left * S), Body::Clock { boot: format!("boot-{order}"), up_ms: 5 * S });
+    run.put(
+        ago(left * S),
+        Body::Clock { boot: format!("boot-{order}"), up_ms: 5 * S, detail: ClockDetail::Set },
+    );
     run.put(ago(left * S), goes_on("web", TEN));
     run
 }
@@ -30,7 +34,10 @@ fn line(run: &mut Writing, left: u64, since: Option<u64>) {
     let line =
         since.map(|since| PathFault { since: ago(since * S), evidence: PathEvidence::Provider });
     let path = PathState { line, ..PathState::default() };
-    run.put(ago(left * S), Body::Path { boot: String::new(), up_ms: 0, path });
+    run.put(
+        ago(left * S),
+        Body::Clock { boot: String::new(), up_ms: 0, detail: ClockDetail::Path(path) },
+    );
 }
 
 /// Writes a line cut from 900 to 800 seconds ago, and a power cut from 600 to 450.
@@ -255,7 +262,10 @@ fn a_site_has_only_the_outages_from_its_time_in_the_group_or_the_fleet() {
 
 fn evidence(run: &mut Writing, left: u64, evidence: LineEvidence) {
     let path = PathState::default();
-    run.put(ago(left * S), Body::Line { boot: String::new(), up_ms: 0, path, evidence });
+    run.put(
+        ago(left * S),
+        Body::Clock { boot: String::new(), up_ms: 0, detail: ClockDetail::Line { path, evidence } },
+    );
 }
 
 fn traced(target: Option<&str>, router: &str) -> LineEvidence {

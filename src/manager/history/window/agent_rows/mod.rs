@@ -27,7 +27,7 @@ use crate::manager::store::matching::HistoryMatcher;
 use crate::model::heartbeat::JobRun;
 use crate::model::line::{LineAddresses, LineEvidence};
 use crate::model::maintenance::Span;
-use crate::model::record::{Body, Record, SeqSpan};
+use crate::model::record::{Body, ClockDetail, Record, SeqSpan};
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{ByName, Certificate, Epoch, Failure, Name, Versioned, Wall};
 
@@ -152,15 +152,20 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         }
         self.site.keep_latest(scope.changes_max);
         self.matcher.observe(epoch, record, recorded_at);
-        match &record.body {
-            Body::Line { evidence: LineEvidence::Quality(quality), .. }
+        match record.body.detail() {
+            Some(ClockDetail::Line { evidence: LineEvidence::Quality(quality), .. })
                 if !self.archived.contains(Wall(recorded_at.0.saturating_sub(quality.ms / 2))) =>
             {
                 self.line.add(quality, recorded_at, scope.window, now);
             }
-            Body::Line { evidence: LineEvidence::Addresses(_) | LineEvidence::Lans(_), .. }
-            | Body::Path { .. }
-            | Body::Clock { .. } => self.has_new_faults = true,
+            Some(
+                ClockDetail::Line {
+                    evidence: LineEvidence::Addresses(_) | LineEvidence::Lans(_),
+                    ..
+                }
+                | ClockDetail::Path(_)
+                | ClockDetail::Set,
+            ) => self.has_new_faults = true,
             _ => {}
         }
 

@@ -7,6 +7,7 @@ use crate::manager::history::report;
 use crate::manager::history::trends::WINDOWS;
 use crate::manager::store::history::History;
 use crate::manager::store::replay::tests::made::{self, ONE_SEGMENT, Writing, called, epoch};
+use crate::model::record::ClockDetail;
 use crate::model::record::TargetSummary;
 use crate::model::stats::percent;
 use crate::model::{Id, PathEvidence, PathFault, PathState};
@@ -193,7 +194,10 @@ fn every_figure_has_one_value_in_all_formats_and_on_the_pages() {
             let fault = PathFault { since: ago(199 * S), evidence: PathEvidence::Provider };
             for (at, line) in [(ago(198 * S), Some(fault)), (ago(195_300), None)] {
                 let path = PathState { line, ..PathState::default() };
-                run.put(at, Body::Path { boot: String::new(), up_ms: 0, path });
+                run.put(
+                    at,
+                    Body::Clock { boot: String::new(), up_ms: 0, detail: ClockDetail::Path(path) },
+                );
             }
         }
     }

@@ -26,6 +26,7 @@ use crate::model::alert::{AlertRule, Notification};
 use crate::model::influx::ExportRule;
 use crate::model::line::{Hop, LineAddresses, LineEvidence, Trace};
 use crate::model::maintenance::{Maintenance, Span};
+use crate::model::record::ClockDetail;
 use crate::model::{Certificate, Failure, FailureKind, Id, Tls};
 use crate::net::delivery::{Attempt, deliver};
 use crate::net::http::Dialer;
@@ -280,11 +281,10 @@ fn line_evidence(index: usize, fault: u64) -> Vec<Body> {
         }),
         _ => return Vec::new(),
     };
-    vec![Body::Line {
+    vec![Body::Clock {
         boot: "1".to_string(),
         up_ms: clock::mono().0 / 1_000,
-        path: Default::default(),
-        evidence,
+        detail: ClockDetail::Line { path: Default::default(), evidence },
     }]
 }
 

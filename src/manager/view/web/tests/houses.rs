@@ -6,7 +6,7 @@ use super::*;
 use crate::manager::board::{AlertSource, BoardView, Origin};
 use crate::manager::command::{silence, status};
 use crate::manager::history::report::Subject;
-use crate::manager::silences::{Cause, SilenceRequest, Silences};
+use crate::manager::silences::{Cause, NewSilence, SilenceRequest, Silences};
 use crate::manager::store::replay::tests::made::name;
 use crate::manager::view::terminal::{BriefStatus, render_frame, tables};
 use crate::model::maintenance::Pattern;
@@ -133,7 +133,14 @@ fn parse_pattern(text: &str) -> Pattern {
 fn silence(pattern: &str, until_up: bool) -> SilenceRequest {
     let targets = vec![parse_pattern(pattern)];
     let until = NOW.after(Duration::from_secs(3_600));
-    SilenceRequest::Silence { targets, from: None, until, until_up, note: String::new() }
+    SilenceRequest::Silence(NewSilence {
+        targets,
+        from: None,
+        until,
+        until_up,
+        note: String::new(),
+        ..NewSilence::default()
+    })
 }
 
 #[test]
@@ -151,7 +158,9 @@ fn the_silence_of_a_site_covers_its_lan_and_nothing_else() {
         ("agent:local", true, true, "printer"),
     ] {
         let whole_sites = Vec::from_iter(is_whole_site.then(|| parse_pattern(pattern)));
-        houses.core.mute_with(&silence(pattern, until_up), "", None, &whole_sites).unwrap();
+        let SilenceRequest::Silence(new) = silence(pattern, until_up) else { unreachable!() };
+        let new = NewSilence { whole_sites: whole_sites.to_vec(), ..new };
+        houses.core.mute(&SilenceRequest::Silence(new), "").unwrap();
         assert_eq!(houses.silenced(), expected, "{pattern} {is_whole_site}");
         let lift = SilenceRequest::Unsilence(Some(vec![parse_pattern(pattern)]));
         houses.core.mute(&lift, "").unwrap();

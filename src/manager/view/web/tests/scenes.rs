@@ -13,6 +13,7 @@ use crate::manager::silences::Cause;
 use crate::manager::store::replay::tests::made::{self, ONE_SEGMENT, called, epoch, start};
 use crate::model::heartbeat::JobRun;
 use crate::model::line::{LineAddresses, LineEvidence, LineLatency, LineQuality, LineStatus};
+use crate::model::record::ClockDetail;
 use crate::model::symptom::{LineCondition, LossPlace, Symptom, SymptomRecord};
 use crate::model::{Failure, FailureKind, Id, PathEvidence, PathFault, PathState};
 use crate::sys::cli;
@@ -180,11 +181,10 @@ fn records(situation: Situation, target: &FleetTarget, left: u64) -> Vec<Body> {
     if name == "backup" {
         let (age, has_failed) = last_backup(situation, left);
         let run = JobRun { at: ago(age * S), has_failed };
-        bodies.push(Body::CheckIn {
+        bodies.push(Body::Clock {
             boot: String::new(),
             up_ms: 0,
-            target: target.name.clone(),
-            run,
+            detail: ClockDetail::CheckIn { target: target.name.clone(), run },
         });
     }
     bodies
@@ -209,7 +209,7 @@ fn finished_cut(since: Wall, until: Wall) -> [(Wall, Body); 2] {
     let cut = PathFault { since, evidence: PathEvidence::Networks };
     [(since, Some(cut)), (until, None)].map(|(at, line)| {
         let path = PathState { line, ..PathState::default() };
-        (at, Body::Path { boot: String::new(), up_ms: 0, path })
+        (at, Body::Clock { boot: String::new(), up_ms: 0, detail: ClockDetail::Path(path) })
     })
 }
 
@@ -236,11 +236,10 @@ impl Scene {
             public: "203.0.113.7".parse().ok(),
             ..LineAddresses::default()
         };
-        let line = |evidence| Body::Line {
+        let line = |evidence| Body::Clock {
             boot: String::new(),
             up_ms: 0,
-            path: PathState::default(),
-            evidence,
+            detail: ClockDetail::Line { path: PathState::default(), evidence },
         };
         let mut runs = Vec::new();
         for (id, agent) in (1..).zip(&fleet.agents) {
@@ -281,7 +280,11 @@ impl Scene {
                     bodies.extend([start(), line(LineEvidence::Addresses(addresses))]);
                 }
                 if is_cut {
-                    bodies.push(Body::Path { boot: String::new(), up_ms: 0, path });
+                    bodies.push(Body::Clock {
+                        boot: String::new(),
+                        up_ms: 0,
+                        detail: ClockDetail::Path(path),
+                    });
                 }
                 for target in fleet.probed_by(agent) {
                     bodies.extend(is_first.then(|| Body::Began {

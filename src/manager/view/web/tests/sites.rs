@@ -9,6 +9,7 @@ use crate::manager::store::replay::tests::made::{
 use crate::model::line::{
     Hop, LineAddresses, LineEvidence, LineLatency, LineQuality, LineStatus, Trace,
 };
+use crate::model::record::ClockDetail;
 use crate::model::{Id, PathEvidence, PathFault, PathState};
 
 const FLEET: &str = r#"{
@@ -26,7 +27,10 @@ fn after_a_power_cut(data: &Path) -> Arc<Web> {
     for (order, from, to) in [(1, 1_000, 710), (2, 400, 0)] {
         let mut run = epoch(data, Id(7), order, Epoch(order), ONE_SEGMENT);
         run.put(ago(from * S), start());
-        run.put(ago(from * S), Body::Clock { boot: order.to_string(), up_ms: S });
+        run.put(
+            ago(from * S),
+            Body::Clock { boot: order.to_string(), up_ms: S, detail: ClockDetail::Set },
+        );
         run.put(ago(from * S), goes_on("web", Duration::from_secs(10)));
         for left in (to..=from).rev().step_by(10) {
             run.put(ago(left * S), result("web", ago(left * S), true));
@@ -108,7 +112,10 @@ fn after_line_faults(data: &Path) -> Arc<Web> {
         let is_cut = (801..=900).contains(&left);
         let path = PathState { line: is_cut.then_some(cut), ..PathState::default() };
         if left == 900 || left == 800 {
-            run.put(at, Body::Path { boot: String::new(), up_ms: 0, path });
+            run.put(
+                at,
+                Body::Clock { boot: String::new(), up_ms: 0, detail: ClockDetail::Path(path) },
+            );
         }
         let evidence = match left {
             1_000 | 700 => Some(addresses("198.51.100")),
@@ -120,7 +127,14 @@ fn after_line_faults(data: &Path) -> Arc<Web> {
             _ => None,
         };
         if let Some(evidence) = evidence {
-            run.put(at, Body::Line { boot: String::new(), up_ms: 0, path, evidence });
+            run.put(
+                at,
+                Body::Clock {
+                    boot: String::new(),
+                    up_ms: 0,
+                    detail: ClockDetail::Line { path, evidence },
+                },
+            );
         }
         run.put(at, result("web", at, true));
     }
