@@ -36,7 +36,6 @@ pub use writer::{expand_exponent, object_text};
 
 /// Maximum nesting depth of arrays and objects.
 pub const DEPTH_MAX: usize = 32;
-const TOO_DEEP: &str = "nested deeper than";
 
 /// A JSON syntax error and its position.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,17 +44,13 @@ pub struct SyntaxError {
     pub at: usize,
     /// The message, in lower case and without the position or a final period.
     pub text: Cow<'static, str>,
+    /// Whether the document is nested deeper than [`DEPTH_MAX`], and so may still be valid JSON.
+    pub is_too_deep: bool,
 }
 
 impl SyntaxError {
     fn new(at: usize, text: impl Into<Cow<'static, str>>) -> SyntaxError {
-        SyntaxError { at, text: text.into() }
-    }
-
-    /// Returns whether the document is nested deeper than [`DEPTH_MAX`], and so may still be valid
-    /// JSON. A field for this would break the struct literals in other programs.
-    pub fn is_too_deep(&self) -> bool {
-        self.text.starts_with(TOO_DEEP)
+        SyntaxError { at, text: text.into(), is_too_deep: false }
     }
 }
 

@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use super::{DEPTH_MAX, SyntaxError, TOO_DEEP};
+use super::{DEPTH_MAX, SyntaxError};
 
 type Result<T> = std::result::Result<T, SyntaxError>;
 
@@ -77,7 +77,8 @@ impl<'a> Reader<'a> {
         mut each: impl FnMut(&mut Self) -> Result<()>,
     ) -> Result<()> {
         if self.depth == DEPTH_MAX {
-            return Err(self.error(format!("{TOO_DEEP} {DEPTH_MAX}")));
+            let error = self.error(format!("nested deeper than {DEPTH_MAX}"));
+            return Err(SyntaxError { is_too_deep: true, ..error });
         }
         if !self.consume(open) {
             return Err(self.expected("expected a value"));

@@ -30,7 +30,7 @@ pub(super) fn examine(
     let document = json::parse(text).map_err(|error| {
         // The second byte of an East Asian character can look like a backslash.
         let may_be_json = is_garbled && matches!(text.trim_ascii_start(), [b'{' | b'[', ..]);
-        if error.is_too_deep() {
+        if error.is_too_deep {
             unknown(&format!("its JSON is {error}"))
         } else if may_be_json || charset == Some(Charset::Unreadable) {
             unreadable()
