@@ -356,7 +356,7 @@ impl Recorder {
         self.record_clock_if_stepped(table, wall, mono);
         path.unresolved = table.lookups_failed_at.map(|since| wall.before(mono.since(since)));
         self.spool.push(wall, &clock_record(mono, ClockDetail::Path(path)));
-        table.path = PathState { overruled: false, ..path };
+        table.path = path;
         table.path_recorded_at = mono;
     }
 

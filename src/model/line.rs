@@ -41,8 +41,8 @@ pub struct LineSettings {
     pub threshold: LossThreshold,
     /// The address at which the manager sees the agent, or `None` if that is not a public one.
     pub public: Option<IpAddr>,
-    /// Whether the manager settles a [doubt](super::Doubt). For one that doesn't, the agent has to
-    /// decide alone.
+    /// Always set by a manager. Until they receive it in a session, agents up to 0.12.0 decide a
+    /// [doubt](super::Doubt) by themselves.
     pub settles_doubts: bool,
     pub symptoms: SymptomSettings,
 }
@@ -208,11 +208,11 @@ pub struct LineStatus {
     pub threshold: LossThreshold,
     /// Whether the host's `ping` is missing or doesn't report routers.
     pub cannot_trace: bool,
-    /// See [`LineSettings::settles_doubts`]. Agents before 0.5 don't report it.
+    /// See [`LineSettings::settles_doubts`]. Only agents up to 0.12.0 report it.
     pub settles_doubts: Option<bool>,
     /// The IP family that has failed while the other works, even if no target fails because of it.
     pub dead_family: Option<Family>,
-    /// See [`LineSettings::symptoms`]. Agents before 0.7 don't report it.
+    /// See [`LineSettings::symptoms`]. A refused agent may not report it.
     pub symptoms: Option<SymptomSettings>,
     /// Whether an unrelated name got no answer either, when the lookup of a target last got none.
     pub resolves_nothing: bool,
@@ -223,11 +223,11 @@ object_fields!(LineStatus: quality, addresses or LineAddresses::default(),
     resolves_nothing or false);
 
 impl LineStatus {
-    /// Returns whether the agent uses `settings`, apart from those that it is too old to know.
+    /// Returns whether the agent uses `settings`.
     pub fn has_applied(&self, settings: LineSettings) -> bool {
         self.threshold == settings.threshold
             && self.addresses.public == settings.public
-            && self.settles_doubts.is_none_or(|applied| applied == settings.settles_doubts)
-            && self.symptoms.is_none_or(|applied| applied == settings.symptoms)
+            && self.settles_doubts != Some(false)
+            && self.symptoms == Some(settings.symptoms)
     }
 }

@@ -108,7 +108,7 @@ pub struct PathState {
     /// responding, it can then only guess whether its own network is at fault.
     pub guessing: bool,
     /// Whether this record retracts the agent's earlier guess that its internet connection was
-    /// down. The agent retracts a guess when a manager has evidence that the connection works.
+    /// down. Only agents up to 0.12.0 wrote such records.
     pub overruled: bool,
     pub doubt: Option<Doubt>,
     /// The state of the router, during any fault or doubt. Agents up to 0.5 don't report it.

@@ -99,9 +99,6 @@ pub fn admit(
     if let Some(ip) = peer {
         agent.prober.record_contact(ip, Contact::ManagerSession);
     }
-    if rights >= Rights::Own {
-        agent.prober.await_line_settings();
-    }
     Ok(Arc::new(Session {
         agent: Arc::clone(agent),
         serial,
@@ -176,9 +173,8 @@ impl Session {
             Message::Ack { epoch, seq } => self.handle_ack(epoch, seq)?,
             Message::Config(offer) => self.handle_offer(offer)?,
             // These affect the results, which a manager with a read-only key must not.
-            Message::Overrule | Message::LineSettings { .. } | Message::SlowLimits { .. }
+            Message::LineSettings { .. } | Message::SlowLimits { .. }
                 if self.rights < Rights::Own => {}
-            Message::Overrule => self.agent.prober.overrule_guess(),
             Message::LineSettings { settings, .. } => self.agent.prober.configure_line(settings),
             Message::SlowLimits { us, .. } => self.agent.recorder.set_slow_limits(us),
             Message::Bye { text } => {

@@ -53,13 +53,6 @@ impl Prober {
         self.update_path(|path, now| path.configure_line(settings, now));
     }
 
-    /// Stops relying on a manager to settle doubts, until the one that has just connected says that it
-    /// does. It may have been rolled back to a release that doesn't.
-    pub fn await_line_settings(&self) {
-        let settings = self.path_summary().settings;
-        self.configure_line(LineSettings { settles_doubts: false, ..settings });
-    }
-
     pub fn line_status(&self) -> LineStatus {
         let pool = lock(&self.pool);
         let summary = pool.path.summary();
@@ -68,7 +61,7 @@ impl Prober {
             addresses: summary.addresses,
             threshold: summary.settings.threshold,
             cannot_trace: summary.cannot_trace,
-            settles_doubts: Some(summary.settings.settles_doubts),
+            settles_doubts: None,
             dead_family: summary.dead_family,
             symptoms: Some(summary.settings.symptoms),
             resolves_nothing: self.resolver.resolves_nothing(),

@@ -243,13 +243,6 @@ impl Prober {
         self.update_path(|path, now| path.record_contact(ip, contact, now));
     }
 
-    /// Retracts the agent's guess that its internet connection is down, which was based only on
-    /// several hosts not responding. A manager requests this when other agents can't reach the same
-    /// targets either, which suggests that the targets are at fault.
-    pub fn overrule_guess(&self) {
-        self.update_path(PathMonitor::overrule_guess);
-    }
-
     /// Returns when the network failed, in the form that is sent to managers. The result is
     /// `Some(Wall(0))` if the network is up, and `None` if its state is unknown.
     pub fn offline_since(&self) -> Option<Wall> {
@@ -322,8 +315,7 @@ fn mark_cause(sample: &mut Sample, is_excused: bool) {
     }
     sample.network = Some(!is_excused);
     if let Some(failure) = sample.failure.as_mut().filter(|_| is_excused) {
-        // Older managers ignore the `network` field, so also mark the failure as `Local`, which
-        // they don't blame on the target.
+        // A `Local` failure is never blamed on the target.
         failure.why = FailureKind::Local;
         let text = format!("no network: {}", failure.text);
         failure.text = truncate(&text, TEXT_LEN_MAX).to_string();
@@ -338,7 +330,7 @@ fn path_state(findings: Findings, route: &RouteWatch, clock: PathClock) -> PathS
         lan: findings.lan.map(path_fault),
         line: findings.line.map(path_fault),
         guessing: findings.is_guessing,
-        overruled: findings.is_overruled,
+        overruled: false,
         doubt: findings.doubt.map(|doubt| doubt.starting_at(clock.wall(doubt.since))),
         router: findings.router.map(|it| Router { state: it.state, since: clock.wall(it.since) }),
         unresolved: None,

@@ -72,7 +72,6 @@ macro_rules! object_fields {
 ///
 /// ```text
 /// tagged_fields!(Message by "msg":
-///     "overrule" => Overrule,
 ///     "epoch" => Epoch(epoch),
 ///     "beat" if has_key("slow_us") => SlowLimits { at, us as "slow_us" },
 ///     "beat" => Beat { at },

@@ -12,7 +12,6 @@ use super::evidence::NetworkEvidence;
 use super::held::HeldProbe;
 use super::last_time::LastTime;
 use super::observation::Response;
-use super::older_managers;
 use super::reference::LOSSY_MISSES_MIN;
 use super::rules::{LanVerdict, decide_lan};
 use super::sides::FAMILIES;
@@ -63,7 +62,11 @@ impl Judge<'_> {
     /// Returns the cause of a probe's outcome, or `None` if that takes more evidence.
     pub fn obvious_cause(&self, probe: &HeldProbe) -> Option<Cause> {
         if probe.is_rejected {
-            return self.obvious_cause_of_refusal(probe);
+            // A firewall or a portal may have sent the refusal. Only a target that has just stopped
+            // working can be the first sign of that.
+            let stopped_at = self.evidence.far_ends().stopped_at(probe.target);
+            let is_recent = stopped_at.is_some_and(|at| probe.started.since(at) < HOLD_MAX);
+            return if is_recent { None } else { Some(Cause::Target) };
         }
         if !probe.is_unanswered() || probe.scope == AddressScope::Own {
             return Some(Cause::Target);
@@ -80,17 +83,6 @@ impl Judge<'_> {
         let is_known_to_be_down = counted >= LOSSY_MISSES_MIN
             || (counted >= CONFIRMED_AFTER && !self.may_be_packet_loss(probe));
         is_known_to_be_down.then_some(Cause::Target)
-    }
-
-    /// Like [`Judge::obvious_cause`], for a failure that a firewall or a portal may have sent.
-    fn obvious_cause_of_refusal(&self, probe: &HeldProbe) -> Option<Cause> {
-        if older_managers::excuses_refusal(self.state, probe.started) {
-            return Some(Cause::Network);
-        }
-        // Only a target that has just stopped working can be the first sign of a blocked line.
-        let stopped_at = self.evidence.far_ends().stopped_at(probe.target);
-        let is_recent = stopped_at.is_some_and(|at| probe.started.since(at) < HOLD_MAX);
-        if is_recent { None } else { Some(Cause::Target) }
     }
 
     /// Rules on the oldest probe in a target's `queue`, which must not be empty.

@@ -11,7 +11,6 @@ use std::time::Duration;
 use super::evidence::NetworkEvidence;
 use super::far_ends::{Answers, FarEnd};
 use super::findings::{Findings, PathSummary};
-use super::older_managers;
 use super::reference::{Misses, Route};
 use super::state::{Fault, LINE, Part, Phase, State};
 use crate::base::json::{Field, Value, object_fields};
@@ -44,17 +43,14 @@ const TIME_MAX: u64 = 1 << 60;
 pub struct Checkpoint {
     threshold: LossThreshold,
     addresses: LineAddresses,
-    settles_doubts: bool,
     symptoms: SymptomSettings,
     usual: UsualLatency,
-    /// Only for release 0.5, which takes a file without this key for damaged.
-    is_degraded: bool,
     routes: Vec<Route>,
     far_ends: Vec<FarEnd>,
     trouble: Option<Trouble>,
 }
 
-object_fields!(Checkpoint: threshold, addresses, settles_doubts or false, is_degraded,
+object_fields!(Checkpoint: threshold, addresses,
     symptoms or SymptomSettings::default(), usual or UsualLatency::default(),
     routes or Vec::<Route>::new(), far_ends <= FAR_ENDS_MAX or Vec::<FarEnd>::new(), trouble);
 
@@ -65,6 +61,7 @@ struct Trouble {
     at: Mono,
     lan: Option<Fault>,
     line: Option<Fault>,
+    /// Set by releases up to 0.12.0 if `line` is a doubt that the agent has decided by itself.
     is_blocked: bool,
     doubts: Vec<Doubt<Mono>>,
     router: Option<Router<Mono>>,
@@ -135,10 +132,8 @@ impl Situation<'_> {
         Checkpoint {
             threshold: self.summary.settings.threshold,
             addresses: self.summary.addresses,
-            settles_doubts: self.summary.settings.settles_doubts,
             symptoms: self.summary.settings.symptoms,
             usual: self.meter.usual_latency().clone(),
-            is_degraded: self.meter.has_heavy_loss(),
             routes: self.evidence.routes().collect(),
             far_ends,
             trouble,
@@ -151,7 +146,7 @@ impl Situation<'_> {
             at: now,
             lan: self.state[Part::Lan].phase.fault(),
             line: self.state[LINE].phase.fault(),
-            is_blocked: older_managers::is_blocked(self.state),
+            is_blocked: false,
             doubts: Part::ALL.iter().filter_map(|part| self.state[*part].phase.doubt()).collect(),
             router: self.state.router,
             degradation: self.meter.degradation(),
@@ -189,7 +184,7 @@ impl Checkpoint {
         LineSettings {
             threshold: self.threshold,
             public: self.addresses.public,
-            settles_doubts: self.settles_doubts,
+            settles_doubts: true,
             symptoms: self.symptoms,
         }
     }
@@ -201,10 +196,17 @@ impl Checkpoint {
         if let Some(fault) = trouble.lan {
             state[Part::Lan].phase = Phase::Down(fault);
         }
-        if let Some(fault) = trouble.line {
-            state[LINE].phase =
-                if trouble.is_blocked { Phase::Blocked(fault) } else { Phase::Down(fault) };
-        }
+        state[LINE].phase = match trouble.line {
+            // The next review counts the networks again.
+            Some(Fault { since, evidence }) if trouble.is_blocked => Phase::Doubted(Doubt {
+                since,
+                family: Family::Any,
+                networks: 1,
+                manager: false,
+                evidence: Some(evidence),
+            }),
+            fault => fault.map_or(Phase::Works, Phase::Down),
+        };
         for doubt in &trouble.doubts {
             state[Part::Line(doubt.family)].phase = Phase::Doubted(*doubt);
         }
@@ -253,7 +255,6 @@ impl Checkpoint {
     fn is_outdated(&self, situation: &Situation<'_>) -> bool {
         let PathSummary { settings, addresses, .. } = situation.summary;
         self.threshold != settings.threshold
-            || self.settles_doubts != settings.settles_doubts
             || self.symptoms != settings.symptoms
             || self.addresses != addresses
             || !situation.evidence.routes().eq(self.routes.iter().copied())
@@ -433,7 +434,6 @@ mod tests {
         let symptoms = SymptomSettings { has_defaults: true, ..default.symptoms };
         for settings in [
             LineSettings { threshold: LossThreshold { per_mille: 77 }, ..default },
-            LineSettings { settles_doubts: true, ..default },
             LineSettings { symptoms, ..default },
         ] {
             let mut monitor = PathMonitor::<()>::default();

@@ -7,7 +7,6 @@ use super::evidence::NetworkEvidence;
 use super::held::HeldProbe;
 use super::inquiry::Inquiry;
 use super::last_time::LastTime;
-use super::older_managers;
 use super::sides::{FAMILIES, side_of};
 use super::state::{Awaited, Part, State};
 use super::survey::FailedProbe;
@@ -191,8 +190,8 @@ impl Checks {
         evidence: &NetworkEvidence,
         meter: &LineMeter,
     ) -> Option<Connection> {
-        // The routers show when a cut ends, but only a connection shows when a block does.
-        if state.is_cut_off(AddressScope::Public) && !older_managers::is_blocked(state) {
+        // The routers show when a cut ends.
+        if state.is_cut_off(AddressScope::Public) {
             return None;
         }
         let far_ends = evidence.far_ends();

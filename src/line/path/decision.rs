@@ -6,7 +6,6 @@
 use super::evidence::{Answer, NetworkEvidence, Reach};
 use super::far_ends::TOGETHER;
 use super::inquiry::Inquiry;
-use super::older_managers;
 use super::rules::{LanVerdict, LineVerdict, decide_lan, decide_line};
 use super::state::{Fault, Interruption, LINE, Part, PartState, Phase, Recovery, State};
 use crate::base::units::{AddressScope, Family};
@@ -19,8 +18,6 @@ pub(super) enum Cue {
     Answer(Answer),
     /// The evidence has changed, or time has passed while a verdict is open.
     Review,
-    /// See [`older_managers`].
-    Overruled,
 }
 
 /// A change of phase that the other parts of the monitor have to follow.
@@ -33,8 +30,6 @@ pub(super) enum Transition {
         since: Mono,
     },
     Recovered(Recovery),
-    /// A manager has [overruled](older_managers) a guess.
-    Retracted,
 }
 
 impl Transition {
@@ -47,18 +42,16 @@ impl Transition {
             return None;
         }
         match (from, to) {
-            (_, Phase::Works) if cue == Cue::Overruled => Some(Transition::Retracted),
             (Phase::Suspected(fault), Phase::Works) if part == LINE && cue != Cue::Review => {
                 Some(Transition::Interrupted { since: fault.since })
             }
-            (
-                Phase::Doubted(Doubt { since, .. }) | Phase::Blocked(Fault { since, .. }),
-                Phase::Works,
-            ) => Some(Transition::Recovered(Recovery { part, since, was_down: false })),
+            (Phase::Doubted(Doubt { since, .. }), Phase::Works) => {
+                Some(Transition::Recovered(Recovery { part, since, was_down: false }))
+            }
             (Phase::Down(Fault { since, .. }), Phase::Works) => {
                 Some(Transition::Recovered(Recovery { part, since, was_down: true }))
             }
-            (_, Phase::Doubted(_) | Phase::Blocked(_)) => Some(Transition::Doubted),
+            (_, Phase::Doubted(_)) => Some(Transition::Doubted),
             (_, Phase::Works | Phase::Suspected(_) | Phase::Down(_)) => None,
         }
     }
@@ -74,7 +67,6 @@ pub(super) fn next_state(state: &State, cue: Cue, evidence: &NetworkEvidence, no
                 recover(part, state, now)
             }
             (Cue::Answer(_), _) => current,
-            (Cue::Overruled, _) => older_managers::overrule(part, current),
             (Cue::Review, _) if is_untestable(part, current.phase, evidence, now) => {
                 PartState { awaited: None, ..recover(part, state, now) }
             }
@@ -97,9 +89,7 @@ fn ends(answer: Answer, part: Part, phase: Phase) -> bool {
     let (since, evidence) = match phase {
         Phase::Works => return false,
         Phase::Doubted(doubt) => (doubt.since, doubt.evidence),
-        Phase::Suspected(fault) | Phase::Blocked(fault) | Phase::Down(fault) => {
-            (fault.since, Some(fault.evidence))
-        }
+        Phase::Suspected(fault) | Phase::Down(fault) => (fault.since, Some(fault.evidence)),
     };
     let needed = match (part, evidence) {
         (Part::Lan, _) => Reach::Lan,
@@ -118,9 +108,7 @@ fn ends(answer: Answer, part: Part, phase: Phase) -> bool {
 /// stopped have been removed.
 fn is_untestable(part: Part, phase: Phase, evidence: &NetworkEvidence, now: Mono) -> bool {
     match (phase, part) {
-        (Phase::Doubted(_) | Phase::Blocked(_), Part::Line(family)) => {
-            !evidence.far_ends().has_failure(family)
-        }
+        (Phase::Doubted(_), Part::Line(family)) => !evidence.far_ends().has_failure(family),
         (Phase::Down(_), _) => {
             let scope = if part == LINE { AddressScope::Public } else { AddressScope::Private };
             !evidence.main_routers().is_in_use() && !evidence.peers().has_unresponsive(scope, now)
@@ -139,7 +127,6 @@ fn recover(part: Part, state: &State, now: Mono) -> PartState {
             let interruption = Interruption { part, fault, until: now, router: state.router };
             PartState { interruption: Some(interruption), ..works }
         }
-        Phase::Blocked(_) => older_managers::unblock(current, now),
         Phase::Down(_) => PartState { recovered_at: Some(now), ..works },
     }
 }
@@ -201,12 +188,7 @@ fn review_line(family: Family, state: &State, evidence: &NetworkEvidence, now: M
         LineVerdict::Doubt(basis) => new_doubt = inquiry.doubt(basis),
     }
     if let Some(new_doubt) = new_doubt {
-        let doubt = merge_doubts(next.phase.doubt(), new_doubt);
-        next.phase = if evidence.settings().settles_doubts {
-            Phase::Doubted(doubt)
-        } else {
-            older_managers::settle_alone(doubt, next.phase)
-        };
+        next.phase = Phase::Doubted(merge_doubts(next.phase.doubt(), new_doubt));
     }
     next.other_responded_at = inquiry.other_responded_at;
     next

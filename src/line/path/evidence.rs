@@ -10,7 +10,6 @@ use super::facts::{LanFacts, Reference};
 use super::far_ends::{Answers, FarEnd, FarEnds, is_web_port};
 use super::last_time::LastTime;
 use super::observation::{Contact, Dialled, Observation, Response};
-use super::older_managers::Overruling;
 use super::peers::{Census, Peers, Period};
 use super::reference::{Expectations, Misses, Point, ReferencePoints, Route};
 use super::sides::{FAMILIES, family_of, other_side, side_of};
@@ -94,7 +93,6 @@ pub(super) struct NetworkEvidence {
     main_side: usize,
     lan_answered: Option<Mono>,
     line_answered: Option<Mono>,
-    overruling: Option<Overruling>,
 
     /// The unresponsive peers, as of the latest review.
     census: Census,
@@ -113,7 +111,6 @@ impl NetworkEvidence {
             main_side: 0,
             lan_answered: None,
             line_answered: None,
-            overruling: None,
             census: Census::default(),
             review: ReviewInput::default(),
         }
@@ -350,10 +347,6 @@ impl NetworkEvidence {
         }
     }
 
-    pub fn record_overruling(&mut self, now: Mono) {
-        self.overruling = Some(Overruling { received_at: now });
-    }
-
     /// Counts the unresponsive peers for the review that is about to begin, and stores its `input`.
     pub fn begin_review(&mut self, input: ReviewInput, state: &State, now: Mono) {
         let recovered = state[Part::Lan].recovered_at;
@@ -582,10 +575,6 @@ impl NetworkEvidence {
     /// old connection counts too.
     pub fn line_answered(&self) -> Option<Mono> {
         self.line_answered
-    }
-
-    pub fn is_overruled(&self, now: Mono) -> bool {
-        self.overruling.is_some_and(|overruling| overruling.is_current(now))
     }
 
     pub fn census(&self) -> &Census {

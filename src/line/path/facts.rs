@@ -97,6 +97,4 @@ pub(super) struct Context {
     pub may_be_over: bool,
     /// Whether the failures may yet turn out to be those of a single family.
     pub may_be_one_family: bool,
-    /// Whether an [older manager](super::older_managers) has recently overruled a guess.
-    pub is_overruled: bool,
 }

@@ -26,9 +26,6 @@ pub struct Findings {
     pub doubt: Option<Doubt<Mono>>,
     pub router: Option<Router<Mono>>,
     pub is_guessing: bool,
-    /// Whether the agent is retracting an internet outage that it had only guessed at, because a
-    /// manager has evidence that the connection works.
-    pub is_overruled: bool,
 }
 
 impl Findings {
@@ -110,19 +107,12 @@ impl Reporter {
             line: state[LINE].phase.fault(),
             doubt: doubt_to_report(state, evidence),
             is_guessing: is_guessing.unwrap_or(self.findings.is_guessing),
-            ..Findings::default()
+            router: None,
         };
         if self.findings.has_fault_or_doubt() {
             self.findings.router = state.router;
         }
         self.dead_family = state.dead_family();
-    }
-
-    /// Withdraws a fault of the line that a manager has overruled, and returns the report of that.
-    pub fn retract_line_fault(&mut self, state: &State) -> Findings {
-        self.findings.line = None;
-        self.findings.router = state.router;
-        Findings { is_overruled: true, ..self.findings }
     }
 
     /// Returns the findings if a fault or doubt has lasted so long that it must be reported again.
@@ -165,7 +155,7 @@ impl Reporter {
 /// evidence or includes the manager, and otherwise one about a single family does.
 fn doubt_to_report(state: &State, evidence: &NetworkEvidence) -> Option<Doubt<Mono>> {
     match state[LINE].phase {
-        Phase::Blocked(_) | Phase::Down(_) => None,
+        Phase::Down(_) => None,
         Phase::Doubted(whole) if whole.evidence.is_some() || whole.manager => Some(whole),
         Phase::Doubted(whole) => doubt_about_family(state, evidence).or(Some(whole)),
         Phase::Works | Phase::Suspected(_) => doubt_about_family(state, evidence),

@@ -112,7 +112,6 @@ impl<'m> Inquiry<'m> {
             is_one_family,
             may_be_over: self.may_be_over(now),
             may_be_one_family: !is_one_family && is_family_undecided,
-            is_overruled: self.evidence.is_overruled(now),
         }
     }
 

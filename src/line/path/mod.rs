@@ -36,7 +36,6 @@ mod held;
 mod inquiry;
 mod last_time;
 mod observation;
-mod older_managers;
 mod peers;
 mod provider;
 mod reference;
@@ -323,17 +322,6 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Retracts an internet outage that was only inferred from unresponsive hosts, and disables
-    /// this inference for a while. Only [`older_managers`] request this.
-    pub fn overrule_guess(&mut self, now: Mono) {
-        self.evidence.record_overruling(now);
-        self.step(Cue::Overruled, now);
-        if !self.held.is_empty() {
-            self.review.request();
-        }
-        self.advance(now);
-    }
-
     /// Records the outcome of a ping from [`PathMonitor::take_pings`].
     pub fn record_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
         match ping.purpose {
@@ -601,18 +589,12 @@ impl<T> PathMonitor<T> {
                 }
                 Some(Transition::Interrupted { since }) => self.evidence.record_interruption(since),
                 Some(Transition::Doubted) => self.evidence.dismiss_interruption(),
-                Some(Transition::Retracted) => {
-                    self.tracer.cancel(Subject::Line);
-                    let retraction = self.reporter.retract_line_fault(&self.state);
-                    self.actions.push_back(Action::Report(retraction));
-                }
                 None => {}
             }
         }
         match cue {
             Cue::Answer(answer) => self.evidence.forgive_interruption(answer, now),
             Cue::Review => self.request_awaited(now),
-            Cue::Overruled => {}
         }
         if cue == Cue::Review || has_recovered || self.state.router != old.router {
             self.report_findings(cue);

@@ -5,7 +5,6 @@
 //! `docs/inside/decisions.md`.
 
 use super::facts::{LanFacts, LineFacts, Reference, WIDESPREAD_MIN};
-use super::older_managers;
 use super::state::Awaited;
 use crate::base::keyword::words;
 use crate::model::PathEvidence;
@@ -48,8 +47,6 @@ words! {
         ManagerLost = "manager-lost",
         /// Too few far ends are lost to put the line in doubt.
         TooFewLost = "too-few-lost",
-        /// See [`older_managers`].
-        Overruled = "overruled",
 
         /// Enough far ends may be lost for a doubt, but some have yet to be tried.
         FarEndsPending = "far-ends-pending",
@@ -73,9 +70,7 @@ impl Rule {
             Rule::ThreeAddresses => LineVerdict::Doubt(Some(PathEvidence::Guess)),
             Rule::ThreeNetworks => LineVerdict::Doubt(Some(PathEvidence::Networks)),
             Rule::TwoNetworks | Rule::ManagerLost => LineVerdict::Doubt(None),
-            Rule::ManagerAndWebsite | Rule::WebsiteAndPing | Rule::TooFewLost | Rule::Overruled => {
-                LineVerdict::Works
-            }
+            Rule::ManagerAndWebsite | Rule::WebsiteAndPing | Rule::TooFewLost => LineVerdict::Works,
             Rule::FarEndsPending | Rule::MayBeCut | Rule::MayBeLan | Rule::MayBeOneFamily => {
                 LineVerdict::Wait(Awaited::FarEnds)
             }
@@ -113,9 +108,7 @@ pub(super) fn decide_line(facts: &LineFacts) -> Rule {
     let is_cut = facts.is_silent && facts.router == Reference::Silent;
     let may_be_cut = facts.is_silent && facts.router == Reference::Awaited;
 
-    if older_managers::is_overruled(facts) {
-        Rule::Overruled
-    } else if are_far_ends_fine && !is_cut && !may_be_cut {
+    if are_far_ends_fine && !is_cut && !may_be_cut {
         by_far_ends
     } else if context.is_one_family && context.may_be_over {
         // The whole line may be returning from a cut, one family after the other.

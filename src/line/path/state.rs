@@ -46,8 +46,6 @@ pub(super) enum Phase {
     /// Far ends have stopped together. Their failures are stored as they are, and the manager
     /// decides whether they count.
     Doubted(Doubt<Mono>),
-    /// What replaces a doubt under an [older manager](super::older_managers).
-    Blocked(Fault),
     /// Nothing responds, and the unanswered probes are excused.
     Down(Fault),
 }
@@ -55,10 +53,7 @@ pub(super) enum Phase {
 impl Phase {
     /// Returns the fault for which failures are excused.
     pub fn fault(self) -> Option<Fault> {
-        match self {
-            Phase::Blocked(fault) | Phase::Down(fault) => Some(fault),
-            _ => None,
-        }
+        if let Phase::Down(fault) = self { Some(fault) } else { None }
     }
 
     /// Returns the start of the failure or the suspicion.
@@ -66,9 +61,7 @@ impl Phase {
         match self {
             Phase::Works => None,
             Phase::Doubted(doubt) => Some(doubt.since),
-            Phase::Suspected(fault) | Phase::Blocked(fault) | Phase::Down(fault) => {
-                Some(fault.since)
-            }
+            Phase::Suspected(fault) | Phase::Down(fault) => Some(fault.since),
         }
     }
 
@@ -103,7 +96,7 @@ pub(super) struct Recovery {
     pub part: Part,
     /// When the failure began.
     pub since: Mono,
-    /// Whether the part was [`Phase::Down`], rather than in doubt or blocked.
+    /// Whether the part was [`Phase::Down`], rather than in doubt.
     pub was_down: bool,
 }
 
@@ -114,8 +107,6 @@ pub(super) struct PartState {
     pub awaited: Option<Awaited>,
     /// When the latest fault ended.
     pub recovered_at: Option<Mono>,
-    /// When [`Phase::Blocked`] last ended.
-    pub unblocked_at: Option<Mono>,
     pub interruption: Option<Interruption>,
     /// When the other family first responded after the far ends of this one had stopped.
     pub other_responded_at: Option<Mono>,

@@ -263,6 +263,7 @@ mod tests {
 
     use super::*;
     use crate::base::crypto::base64_encode;
+    use crate::link::protocol::Release;
     use crate::model::Wall;
     use crate::model::key::Rights;
 
@@ -300,7 +301,8 @@ mod tests {
             Id(0x9b1c_2d3e_4f50_6172 + u64::from(secret)),
             Wall(1_763_820_000_000),
         );
-        Party { identity, hello }
+        // The manual's example must not change with each release.
+        Party { identity, hello: Hello { release: Some(Release(0, 13, 0)), ..hello } }
     }
 
     fn manager() -> Party {

@@ -329,10 +329,6 @@ pub enum Message {
         problems: Vec<String>,
         current: Option<Revision>,
     },
-    /// Sent by a manager to overrule an agent that has concluded that its internet connection is
-    /// down. The targets that the agent can't reach are also failing for an agent at another
-    /// location, so the targets are at fault.
-    Overrule,
     /// Sent by a manager if the agent's status shows other settings. This is serialized as a
     /// keepalive with one more key, so it needs no new protocol version.
     LineSettings {
@@ -364,7 +360,6 @@ tagged_fields!(Message by "msg":
     "config" => Config(offer as inline),
     "applied" => Applied(revision),
     "rejected" => Rejected { hash, problems <= PROBLEMS_MAX, current },
-    "overrule" => Overrule,
     "bye" => Bye { text },
 );
 

@@ -85,7 +85,6 @@ fn every_message() -> Vec<Message> {
             problems: vec!["targets[0]: no".into()],
             current: Some(revision()),
         },
-        Message::Overrule,
         Message::Bye { text: "enough".into() },
     ]
 }

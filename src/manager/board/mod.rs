@@ -395,12 +395,6 @@ impl Board {
         Some(self.rows.next_stale_at().map_or(next_timer, |at| at.min(next_timer)))
     }
 
-    /// Returns the agents that should now be told that they are wrong to suspect an internet
-    /// outage. Call this in every evaluation round.
-    pub fn overrule_guesses(&mut self, now: Wall) -> Vec<Name> {
-        self.agents.overrule_guesses(&self.rows, now)
-    }
-
     /// Returns the agents whose next results an alert is waiting for: those that probe a failed
     /// target's dependencies, or the targets of an agent that doubts its line.
     pub fn awaited_agents(&self) -> BTreeSet<Name> {

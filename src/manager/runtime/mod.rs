@@ -405,14 +405,10 @@ impl Core {
         let has_events = rounds.run_round(&mut board, &muted, now, |view: &BoardView<'_>| {
             self.receivers.observe(&self.options.name, view)
         });
-        let overruled = board.overrule_guesses(now);
         let awaited = board.awaited_agents();
         drop(board);
         for link in awaited.iter().filter_map(|agent| self.link_named(agent)) {
             link.request_results();
-        }
-        for link in overruled.iter().filter_map(|agent| self.link_named(agent)) {
-            link.overrule_guess();
         }
         if has_events {
             self.notifier.notify();

@@ -48,7 +48,6 @@ struct Scenario {
     routers: fn(&HopPing) -> HopReply,
     /// A peer that sends a message every five seconds if it can.
     contact: Option<(IpAddr, Contact)>,
-    overruled: Range<u64>,
     reach: AddressFilter,
     position: HostPosition,
     saved: Option<Route>,
@@ -62,6 +61,8 @@ struct Outcome {
     excused: Vec<usize>,
     /// The seconds in which failures were counted.
     counted_in: Vec<u64>,
+    /// The probes whose failures were counted.
+    counted_probes: Vec<Observation>,
     /// The findings that were reported, and in which second.
     reports: Vec<(u64, Findings)>,
     pings: Vec<HopPing>,
@@ -118,7 +119,6 @@ impl Scenario {
             upstream_down: NEVER,
             routers: home_routers,
             contact: None,
-            overruled: NEVER,
             reach: AddressFilter::default(),
             position: HostPosition::default(),
             saved: None,
@@ -180,9 +180,6 @@ impl Scenario {
                     monitor.record_contact(ip, contact, now);
                 }
             }
-            if self.overruled.contains(&second) {
-                monitor.overrule_guess(now);
-            }
             while let Some(index) = pings.iter().position(|(end, ..)| *end <= now) {
                 let (_, ping, reply) = pings.remove(index);
                 monitor.record_ping(&ping, reply, now);
@@ -205,6 +202,7 @@ impl Scenario {
                     Action::Record { result, .. } => {
                         outcome.counted[result.target] += 1;
                         outcome.counted_in.push(second);
+                        outcome.counted_probes.push(result);
                     }
                     Action::CrossCheck(target) | Action::Recheck(target) => due[target] = now.0,
                     Action::Report(findings) => outcome.reports.push((second, findings)),
@@ -221,6 +219,25 @@ impl Scenario {
 }
 
 impl Outcome {
+    /// Returns the outcome as a manager sees it if no other place contradicts the agent. A doubt
+    /// with evidence is then a fault of the line, and excuses the failures during it.
+    fn settled(mut self) -> Outcome {
+        for (_, findings) in &mut self.reports {
+            let presumed = findings.doubt.and_then(|it| Some((it.since, it.evidence?)));
+            let presumed = presumed.map(|(since, evidence)| Fault { since, evidence });
+            findings.line = findings.line.or(presumed);
+        }
+        let faults = self.faults(|findings| findings.line);
+        for probe in std::mem::take(&mut self.counted_probes) {
+            let second = probe.started.0 / S;
+            if faults.iter().any(|(_, seconds)| (seconds.start..=seconds.end).contains(&second)) {
+                self.counted[probe.target] -= 1;
+                self.excused[probe.target] += 1;
+            }
+        }
+        self
+    }
+
     /// Returns the evidence and the seconds of each fault of one part, which `part` selects.
     fn faults(&self, part: fn(&Findings) -> Option<Fault>) -> Vec<(PathEvidence, Range<u64>)> {
         let mut faults = Vec::new();
@@ -341,7 +358,8 @@ fn a_dead_hoster_is_not_the_line() {
 
 #[test]
 fn three_silent_networks_are_the_line_unless_a_fourth_answers() {
-    let outcome = Scenario { upstream_down: 100..200, ..Scenario::new(&THREE_NETWORKS) }.run();
+    let outcome =
+        Scenario { upstream_down: 100..200, ..Scenario::new(&THREE_NETWORKS) }.run().settled();
     assert_eq!(outcome.blame(), "ooo");
     outcome.assert_faults(None, Some((Networks, 100..200)));
 
@@ -446,7 +464,7 @@ fn the_lan_and_the_line_fail_and_recover_independently() {
         [(home_routers as fn(&HopPing) -> HopReply, Gateway, Provider), (busybox, Guess, Guess)]
     {
         let scenario = Scenario { routers, line_down: 50..350, ..Scenario::new(&addresses) };
-        let outcome = Scenario { lan_down: 150..250, ..scenario }.run();
+        let outcome = Scenario { lan_down: 150..250, ..scenario }.run().settled();
         assert_eq!(outcome.blame(), "oooooo");
         outcome.assert_faults(Some((lan, 150..250)), Some((line, 50..350)));
     }
@@ -466,7 +484,7 @@ fn without_reference_points_three_distinct_addresses_are_a_guess() {
         [(&ONE_HOSTER[..], "+ooo"), (&ONE_HOSTER[..2], "+xx"), (&[WEB, WEB, WEB], "+xxx")]
     {
         let scenario = Scenario { routers: busybox, ..Scenario::new(&[NAS]) };
-        let outcome = scenario.with_dead(addresses, 100..200).run();
+        let outcome = scenario.with_dead(addresses, 100..200).run().settled();
         assert_eq!(outcome.blame(), expected);
         assert!(outcome.is_guessing());
         outcome.assert_faults(None, (expected == "+ooo").then_some((Guess, 100..200)));
@@ -484,7 +502,7 @@ fn only_a_public_contact_proves_the_line() {
         let contact = Some((ip(address), contact));
         let scenario = Scenario { routers: busybox, contact, ..Scenario::new(&[]) };
         assert_eq!(
-            scenario.with_dead(&ONE_HOSTER, 100..200).run().blame(),
+            scenario.with_dead(&ONE_HOSTER, 100..200).run().settled().blame(),
             expected,
             "{contact:?}"
         );
@@ -496,8 +514,8 @@ fn a_remote_agent_that_falls_silent_counts_as_a_lost_address() {
     let contact = Some((ip("198.19.0.1"), Contact::AgentMessage));
     let site =
         Scenario { routers: busybox, line_down: 100..200, ..Scenario::new(&ONE_HOSTER[..2]) };
-    assert_eq!(site.run().blame(), "xx");
-    assert_eq!(Scenario { contact, ..site }.run().blame(), "oo");
+    assert_eq!(site.run().settled().blame(), "xx");
+    assert_eq!(Scenario { contact, ..site }.run().settled().blame(), "oo");
 }
 
 #[test]
@@ -574,17 +592,6 @@ fn a_manager_in_the_lan_says_nothing_about_the_line() {
         let outcome = Scenario { contact, ..site }.run();
         assert_eq!((outcome.blame(), outcome.reports), (alone.blame(), alone.reports), "{start}");
     }
-}
-
-#[test]
-fn a_manager_can_overrule_a_guess_but_not_a_measurement() {
-    let scenario =
-        Scenario { overruled: 150..200, line_down: 100..200, ..Scenario::new(&ONE_HOSTER) };
-    assert_eq!(scenario.run().blame(), "ooo");
-    let outcome = Scenario { routers: busybox, ..scenario }.run();
-    assert_eq!(outcome.blame(), "xxx");
-    outcome.assert_faults(None, Some((Guess, 100..150)));
-    assert!(outcome.reports.last().unwrap().1.is_overruled);
 }
 
 #[test]

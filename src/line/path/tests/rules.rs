@@ -68,8 +68,6 @@ fn far_ends_decide_about_the_line_and_the_router_only_locates_its_failure() {
         (Missing, 3, 3, "refusal", Rule::ThreeNetworks, Doubt(Some(Networks))),
         (Answers, 3, 3, "manager-lost ping-target", Rule::TwoNetworks, Doubt(None)),
         (Answers, 1, 1, "manager-lost ping-target", Rule::TooFewLost, Works),
-        (Missing, 3, 3, "overruled", Rule::Overruled, Works),
-        (Answers, 3, 3, "overruled", Rule::ThreeNetworks, Doubt(Some(Networks))),
         (Answers, 3, 3, "over", Rule::MayBeOver, retest),
         (Answers, 1, 1, "over", Rule::TooFewLost, Works),
         (Silent, 1, 1, "family over", Rule::MayBeOver, retest),
@@ -103,7 +101,6 @@ fn far_ends_decide_about_the_line_and_the_router_only_locates_its_failure() {
                 is_one_family: has("family"),
                 may_be_over: has("over"),
                 may_be_one_family: has("may-be-family"),
-                is_overruled: has("overruled"),
             },
         };
         assert_eq!(decide_line(&evidence), rule, "{router:?} {networks} {observed}");

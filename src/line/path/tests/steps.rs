@@ -45,8 +45,8 @@ fn holding() -> PathMonitor<usize> {
 #[test]
 fn too_many_held_results_force_a_verdict_without_the_routers() {
     let lan = [DEVICES[0], DEVICES[1], DEVICES[2], WEB];
-    for (hosts, is_lan_down, is_excused) in
-        [(&lan[..], true, true), (&ONE_HOSTER, false, true), (&[WEB], false, false)]
+    for (hosts, is_lan_down, is_doubted) in
+        [(&lan[..], true, false), (&ONE_HOSTER, false, true), (&[WEB], false, false)]
     {
         let mut monitor = monitor(hosts.len(), Some(ROUTE));
         probe_all(&mut monitor, hosts, true, 1);
@@ -58,7 +58,8 @@ fn too_many_held_results_force_a_verdict_without_the_routers() {
             monitor.record_result(observation(0, ip(hosts[0]), false, at(11)), 0, at(11));
         }
         monitor.advance(at(12));
-        assert_eq!(recorded(&mut monitor), [is_excused; 4_096], "{hosts:?}");
+        assert_eq!(recorded(&mut monitor), [is_lan_down; 4_096], "{hosts:?}");
+        assert_eq!(monitor.summary().findings.doubt.is_some(), is_doubted, "{hosts:?}");
         assert_eq!(monitor.summary().findings.lan.is_some(), is_lan_down, "{hosts:?}");
     }
 }
@@ -182,7 +183,7 @@ fn a_response_from_before_an_outage_does_not_end_it() {
         probe_all(&mut monitor, &hosts, false, 10);
         for (started, down_since) in [(9, Some(at(10))), (11, None)] {
             monitor.record_result(observation(0, ip(hosts[0]), true, at(started)), 0, at(12));
-            assert_eq!(monitor.summary().findings.down_since(), down_since, "{hosts:?}");
+            assert_eq!(monitor.state.failing_since(), down_since, "{hosts:?}");
         }
     }
 }
@@ -195,8 +196,6 @@ fn a_doubt_explains_the_absence_of_a_manager_only_with_evidence() {
         (&THREE_NETWORKS, Some("192.168.1.2"), false),
     ] {
         let mut monitor = monitor(hosts.len(), None);
-        let settings = LineSettings { settles_doubts: true, ..LineSettings::default() };
-        monitor.configure_line(settings, at(0));
         manager.inspect(|host| monitor.record_contact(ip(host), Contact::ManagerMessage, at(1)));
         probe_all(&mut monitor, hosts, true, 1);
         monitor.set_position(&[], HostPosition { is_router: true, ..HostPosition::default() });
@@ -221,7 +220,7 @@ fn only_addresses_beyond_the_attached_networks_are_outside_the_lan() {
     let lans = ["192.168.1.0/24", "2001:db8:1::/64"].map(|lan| lan.parse().unwrap()).into();
     monitor.set_position(&[], HostPosition { lans, ..HostPosition::default() });
     let public = Some(ip("192.0.2.7"));
-    let settings = LineSettings { public, settles_doubts: true, ..LineSettings::default() };
+    let settings = LineSettings { public, ..LineSettings::default() };
     monitor.configure_line(settings, at(0));
     assert_eq!(monitor.summary().addresses.public, public);
     for (host, expected) in [
@@ -242,8 +241,6 @@ fn only_addresses_beyond_the_attached_networks_are_outside_the_lan() {
 fn a_doubt_grows_with_the_failures_that_belong_to_it() {
     let hosts = ["192.1.2.1", "192.2.2.1", "192.3.2.1", "192.4.2.1"];
     let mut monitor = monitor(hosts.len(), None);
-    let settings = LineSettings { settles_doubts: true, ..LineSettings::default() };
-    monitor.configure_line(settings, at(0));
     monitor.set_position(&[], HostPosition { is_router: true, ..HostPosition::default() });
     probe_all(&mut monitor, &hosts, true, 1);
     for (count, second, expected) in [(2, 10, (2, false)), (4, 40, (4, true))] {
@@ -252,32 +249,6 @@ fn a_doubt_grows_with_the_failures_that_belong_to_it() {
         let doubt = monitor.summary().findings.doubt.unwrap();
         assert_eq!((doubt.since, (doubt.networks, doubt.evidence.is_some())), (at(10), expected));
     }
-}
-
-#[test]
-fn a_refusal_that_began_on_a_blocked_line_is_excused_even_if_it_ends_later() {
-    let refusal = |target: usize, second| Observation {
-        is_rejected: true,
-        ..observation(target, ip(THREE_NETWORKS[target]), true, at(second))
-    };
-    let mut monitor = monitor(3, None);
-    probe_all(&mut monitor, &THREE_NETWORKS, true, 1);
-    (0..3).for_each(|target| monitor.record_result(refusal(target, 10), target, at(10)));
-    monitor.advance(at(11));
-    probe_all(&mut monitor, &THREE_NETWORKS[..1], true, 20);
-    recorded(&mut monitor);
-    monitor.record_result(refusal(1, 19), 1, at(21));
-    assert_eq!(recorded(&mut monitor), [true]);
-}
-
-#[test]
-fn a_manager_cannot_overrule_an_outage_that_was_not_guessed() {
-    let mut monitor = monitor(0, None);
-    let fault = Fault { since: at(2), evidence: Networks };
-    monitor.state[LINE].phase = Phase::Blocked(fault);
-    monitor.reporter.update(&monitor.state, &monitor.evidence, None);
-    monitor.overrule_guess(at(3));
-    assert_eq!(monitor.summary().findings.line, Some(fault));
 }
 
 #[test]

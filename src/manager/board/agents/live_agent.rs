@@ -16,7 +16,7 @@ use crate::manager::board::stops::Stops;
 use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::record_router::RecordRouter;
-use crate::manager::evaluate::site::{Anchors, Away, Connectivity, Guess, offline_since};
+use crate::manager::evaluate::site::{Anchors, Away, Connectivity, offline_since};
 use crate::manager::gate::{self, Facts, Hold};
 use crate::manager::silences::Cause;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
@@ -59,7 +59,6 @@ pub struct LiveAgent {
     pub uplink_down: Option<Wall>,
     /// Whether the agent had anchors when `uplink_down` was last updated.
     has_anchors: bool,
-    pub(super) guess: Option<Guess>,
     /// Whether the agent has reported a probe result or a skipped probe since it was last
     /// disconnected.
     pub has_delivered: bool,
@@ -82,7 +81,7 @@ pub struct LiveAgent {
     pub hold: Option<Hold>,
 }
 
-times!(LiveAgent: link, earlier_contact, announced, uplink_down, guess, result_at, resumed_at, history, site,
+times!(LiveAgent: link, earlier_contact, announced, uplink_down, result_at, resumed_at, history, site,
     hold; no, name, groups, muted, matcher, router, newest, awaited_record, evaluated, unevaluated, has_anchors, has_delivered,
     outage_after, urgent, main_line, symptoms, note);
 

@@ -21,7 +21,7 @@ use super::saved::SavedAnnouncements;
 use super::stops::Stops;
 use crate::fleet::{BUILT_IN, Catalogue, Fleet};
 use crate::manager::evaluate::layout::{AgentNo, IndexRange, RowNo};
-use crate::manager::evaluate::site::{Connectivity, Guess, OwnSite, SIGNIFICANT, is_guess};
+use crate::manager::evaluate::site::{Connectivity, OwnSite, SIGNIFICANT};
 use crate::manager::gate;
 use crate::manager::silences::Muted;
 use crate::model::alert::{Change, Condition, TimedCondition};
@@ -290,14 +290,10 @@ impl Agents {
     ///
     /// An agent that has reconnected is still reported as disconnected until its results arrive,
     /// because a link can be good enough to connect but too poor to deliver data. The announcement
-    /// is also delayed briefly while the cause of a disconnection is being determined, or while
-    /// other agents may still disprove a suspected internet outage.
+    /// is also delayed briefly while the cause of a disconnection is being determined.
     pub fn announce(&mut self, rows: &Rows, index: AgentNo, now: Wall) -> Option<Change> {
         let agent = &self[index];
-        let is_undecided = agent.awaits_results(rows, now)
-            || agent.awaits_cause(rows, now)
-            || (!self.is_rehearsal && self.awaits_witness(agent, now));
-        if is_undecided {
+        if agent.awaits_results(rows, now) || agent.awaits_cause(rows, now) {
             return None;
         }
         let change = self.agents[index].announce(&self.stops, now)?;
@@ -318,34 +314,6 @@ impl Agents {
     /// Returns whether the place of `agent` is unknown, because it has not connected since the manager's start.
     fn is_unplaced(&self, agent: &LiveAgent) -> bool {
         agent.link.as_ref().is_some_and(|it| !it.connected && it.since <= self.stops.started_at)
-    }
-
-    /// Returns whether the agent has only guessed that it has lost its network, and an agent at another
-    /// location may soon disprove that.
-    fn awaits_witness(&self, agent: &LiveAgent, now: Wall) -> bool {
-        agent.is_connected()
-            && agent.path().is_some_and(is_guess)
-            && !agent.announced.is(Condition::UplinkDown)
-            && !agent.guess.is_some_and(|guess| guess.is_settled(now))
-            && self.iter().any(|other| other.is_connected() && agent.is_apart_from(other))
-    }
-
-    /// Returns the agents that should now be told that they are wrong to suspect an internet
-    /// outage.
-    pub fn overrule_guesses(&mut self, rows: &Rows, now: Wall) -> Vec<Name> {
-        let mut overruled = Vec::new();
-        for index in self.all() {
-            let agent = &self[index];
-            let path = agent.path().filter(|_| agent.is_connected());
-            let mut guess =
-                path.and_then(|path| Guess::follow(agent.guess, path, agent.clock(now), now));
-            let is_wrong = |since| witnesses::disproves_guess(self, rows, index, since);
-            if guess.as_mut().is_some_and(|guess| guess.review(is_wrong, now)) {
-                overruled.push(agent.name.clone());
-            }
-            self[index].guess = guess;
-        }
-        overruled
     }
 
     pub fn update_mutes(&mut self, muted: &Muted<'_>) {

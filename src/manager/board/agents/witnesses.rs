@@ -7,7 +7,6 @@ use std::time::Duration;
 use super::Agents;
 use super::live_agent::LiveAgent;
 use super::origin::Origin;
-use crate::base::units::Family;
 use crate::manager::board::rows::{LiveRow, Rows};
 use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::health::State;
@@ -16,9 +15,9 @@ use crate::manager::evaluate::site::{
     Comparison, DoubtedPeriod, LostTarget, Presence, SIGNIFICANT, Testimony,
 };
 use crate::manager::evaluate::timeline::Timeline;
+use crate::model::Wall;
 use crate::model::alert::Condition;
 use crate::model::maintenance::Span;
-use crate::model::{Doubt, PathEvidence, Wall};
 use crate::net::listen;
 
 /// How long before a doubt a target may seem to have stopped, because clocks differ.
@@ -33,14 +32,6 @@ pub(super) fn compare(
 ) -> Comparison {
     let built_in = agents.built_in().filter(|own| own.no != agent);
     Inquiry { agents, rows, agent: &agents[agent], period, built_in }.compare()
-}
-
-/// Returns whether other places disprove what an agent before 0.5 has guessed at `since`.
-pub(super) fn disproves_guess(agents: &Agents, rows: &Rows, agent: AgentNo, since: Wall) -> bool {
-    let evidence = Some(PathEvidence::Guess);
-    let doubt = Doubt { since, family: Family::Any, networks: 0, manager: false, evidence };
-    let span = Span { from: since, until: Wall::ONGOING };
-    !compare(agents, rows, agent, DoubtedPeriod { doubt, span, recorded_at: since }).blames_line()
 }
 
 /// One doubt of one agent, and the places that may have something to say about it.
@@ -268,9 +259,12 @@ fn public_address(row: &LiveRow) -> Option<IpAddr> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::units::Family;
     use crate::manager::board::LinkState;
     use crate::manager::board::tests::{E, MAJORITY, Play, at, name};
     use crate::manager::evaluate::site::{SiteCause, SiteOutage};
+    use crate::model::Doubt;
+    use crate::model::PathEvidence;
     use Testimony::{Absent, Awaited, Failed, Reached};
 
     /// The results of the agent in doubt, which fail from second 100 on.

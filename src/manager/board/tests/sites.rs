@@ -314,69 +314,6 @@ fn packet_loss_is_not_averaged_over_sites() {
     assert_eq!(notes, [None, Some("20% packet loss".to_string()), None]);
 }
 
-/// Returns a board on which agent `a` has guessed at second 45 that its line is down. `rows` are the
-/// results of agent `b`, from second 10 on.
-fn guessing_agent(address: &str, rows: &str) -> Play {
-    let mut play = Play::new(&["a", "b"], &["crm", "mail", "www"], MAJORITY).at_addresses(&[
-        "203.0.113.1",
-        "203.0.113.2",
-        "203.0.113.3",
-    ]);
-    play.locate("a", "10.1.0.2");
-    play.locate("b", address);
-    play.rows(10, "b", rows);
-    play.rows(10, "a", "+++ +++ +++ ooo");
-    play.about_agent();
-    play.change_link("a", 45, |link| {
-        link.offline = Some(at(35));
-        link.path = Some(line_down(35, PathEvidence::Guess));
-    });
-    play
-}
-
-#[test]
-fn a_guess_is_overruled_if_an_agent_elsewhere_loses_the_same_targets() {
-    for (what, address, rows, expected) in [
-        ("both guess", "10.2.0.2", "+++ +++ +++ ooo", "a"),
-        ("the other one is certain", "198.51.100.2", "+++ +++ +++ xxx", "a"),
-        ("they share a LAN", "10.1.0.3", "+++ +++ +++ ooo", ""),
-        ("the other one reaches them", "10.2.0.2", "+++ +++ +++ +++", ""),
-        ("it reaches most of them", "10.2.0.2", "+++ +++ +++ x++", ""),
-        ("it has not delivered since", "10.2.0.2", "xxx xxx xxx", ""),
-    ] {
-        let mut play = guessing_agent(address, rows);
-        assert_eq!(play.board.overrule_guesses(at(45)).join(" "), expected, "{what}");
-    }
-}
-
-#[test]
-fn an_overruled_guess_is_never_announced_and_stays_overruled_while_the_targets_are_lost() {
-    let mut play = guessing_agent("10.2.0.2", "+++ +++ +++ ooo");
-    assert_eq!(play.board.overrule_guesses(at(45)).len(), 1);
-    play.change_link("a", 46, |link| (link.offline, link.path) = (Some(Wall(0)), GUESSING));
-    assert_eq!(play.board.overrule_guesses(at(46)).len(), 0);
-    for (second, rows, expected) in [(50, "xxx", 1), (60, "xxx", 1), (70, "+++", 0), (80, "xxx", 0)]
-    {
-        play.rows(second, "a", rows);
-        play.rows(second, "b", rows);
-        assert_eq!(play.board.overrule_guesses(at(second)).len(), expected, "{second}");
-    }
-    assert_eq!(play.about_agent(), [""; 0]);
-}
-
-#[test]
-fn a_guess_that_nobody_overrules_is_announced() {
-    for (address, announced_at) in [("10.1.0.3", 45), ("10.2.0.2", 55)] {
-        let mut play = guessing_agent(address, "+++ +++ +++ +++");
-        let first = (45..70).find(|second| {
-            play.board.overrule_guesses(at(*second));
-            play.settle(*second);
-            !play.about_agent().is_empty()
-        });
-        assert_eq!(first, Some(announced_at), "{address}");
-    }
-}
-
 /// Returns a board on which agent `a` has doubted its line since second 40, and has failed to reach its
 /// two targets from then on. `rows` are the results of agent `b` at `address`, from second 10 on.
 fn doubting_agent(address: &str, rows: &str, manager: bool, family: Family) -> Play {

@@ -214,21 +214,6 @@ impl Link {
         self.notifier.notify();
     }
 
-    /// Tells the agent that its internet connection is not down, to correct the agent's guess that
-    /// it is.
-    pub fn overrule_guess(&self) {
-        let mut inner = lock(&self.inner);
-        // Check that the agent is still connected and reports the state of its network (`path`). An
-        // older agent may have connected since the caller's check. Older agents don't report this
-        // state, and would reject the `Overrule` message.
-        let is_guessing = inner.shown.connected && inner.shown.path.is_some();
-        if is_guessing && !inner.outbox.contains(&Message::Overrule) {
-            inner.outbox.push_back(Message::Overrule);
-        }
-        drop(inner);
-        self.notifier.notify();
-    }
-
     /// Records that the records of `epoch` up to `seq` have been applied to the live monitoring
     /// state (the `Board`). Returns `false` if record `seq` had already been applied, as happens
     /// when the agent resends it.

@@ -36,14 +36,12 @@
 //! | [`coverage`] | when was it not measured? |
 //! | [`absence`] | was a disconnection the fault of the site or of the manager? |
 //! | [`comparison`] | was the line down when the agent lost its far ends? |
-//! | [`guess`] | when is an agent before 0.5 told that it has guessed wrong? |
 //! | [`unclassified`] | did the network cause the failures of an agent that is too old to tell? |
 
 mod absence;
 mod comparison;
 mod coverage;
 mod episodes;
-mod guess;
 mod line;
 mod quality;
 mod records;
@@ -68,7 +66,6 @@ use crate::model::{PathEvidence, RouterState, Versioned, Wall};
 pub use absence::{Away, Disconnection, OtherAgent, OwnSite, RowHistory};
 pub use comparison::{Comparison, DoubtedPeriod, LostTarget, Presence, Testimony, Verdict};
 pub use episodes::{EPISODE_PAUSE, Episodes, Troubles};
-pub use guess::{Guess, is_guess};
 pub use line::{
     Anchors, Connectivity, CurrentLine, DatedTrace, LineLink, LineState, describe_trace,
     offline_since, trace_during,

@@ -130,7 +130,6 @@ struct Line {
     manager_port: Option<u16>,
     /// When the manager is stopped, while its host keeps running.
     manager_stopped: Range<u64>,
-    settles_doubts: bool,
     /// Whether the agent runs on the site's router.
     is_router: bool,
     has_ping: bool,
@@ -224,7 +223,6 @@ impl Line {
             manager: MANAGER,
             manager_port: Some(MANAGER_PORT),
             manager_stopped: NEVER,
-            settles_doubts: false,
             is_router: false,
             has_ping: true,
             interval_s: 10,
@@ -304,9 +302,8 @@ impl Run<'_> {
             assert!(resumed_at.is_none_or(|at| at == now));
             monitor.restore(checkpoint, now);
         } else {
-            let Line { threshold, settles_doubts, symptoms, .. } = *line;
-            let settings =
-                LineSettings { threshold, settles_doubts, symptoms, ..LineSettings::default() };
+            let Line { threshold, symptoms, .. } = *line;
+            let settings = LineSettings { threshold, symptoms, ..LineSettings::default() };
             monitor.configure_line(settings, Mono(0));
             if line.has_manager {
                 let dialled =
@@ -482,6 +479,7 @@ impl Run<'_> {
                     log.outcome.excused[result.target] += 1;
                 } else if counts || result.is_rejected {
                     log.outcome.counted[result.target] += 1;
+                    log.outcome.counted_probes.push(result);
                 }
             }
             Action::CrossCheck(target) | Action::Recheck(target) => {
@@ -911,13 +909,7 @@ fn a_short_cut_takes_no_target_down_whichever_packet_ends_it() {
         for length_s in 8..=25 {
             for seed in seeds(3) {
                 let cuts = (1..6).map(|count| count * 93..count * 93 + length_s).collect();
-                let line = Line {
-                    cuts,
-                    has_slow_failures: true,
-                    settles_doubts: true,
-                    length_s: 560,
-                    ..line.clone()
-                };
+                let line = Line { cuts, has_slow_failures: true, length_s: 560, ..line.clone() };
                 if line.run(seed).longest_streak >= 3 {
                     blamed.push((site, length_s, seed));
                 }
@@ -970,17 +962,18 @@ fn a_blocked_line_is_down_and_blames_no_target() {
             let line = Line { has_manager, interval_s, length_s: 400, ..Line::new(&hosts) };
             let line = Line { block: (block, 100..250), ..line };
             let log = line.run(seed);
-            assert!(!log.outcome.blame().contains('x'), "{:?} {line:?}", log.outcome.counted);
-            let faults = log.outcome.faults(|findings| findings.line);
+            assert_eq!(log.changes(), []);
+            let outcome = log.outcome.settled();
+            assert!(!outcome.blame().contains('x'), "{:?} {line:?}", outcome.counted);
+            let faults = outcome.faults(|findings| findings.line);
             let is_right =
                 matches!(faults[..], [(Networks, Range { start: 100..=115, end: 250..=265 })]);
             assert!(is_right, "{faults:?} {line:?}");
-            assert_eq!(log.changes(), []);
 
             // The agent restarts while the line is blocked, or after that.
-            let log = line.clone().stopped(150..152).run(seed);
-            assert!(!log.outcome.blame().contains('x'), "{:?} {line:?}", log.outcome.counted);
-            let faults = log.outcome.faults(|findings| findings.line);
+            let outcome = line.clone().stopped(150..152).run(seed).outcome.settled();
+            assert!(!outcome.blame().contains('x'), "{:?} {line:?}", outcome.counted);
+            let faults = outcome.faults(|findings| findings.line);
             let is_right = matches!(faults[..], [(_, Range { start: 100..=115, end: 250..=267 })]);
             assert!(is_right, "{faults:?} {line:?}");
             let mut line = Line { length_s: 500, ..line.stopped(240..400) };

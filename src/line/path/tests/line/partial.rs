@@ -9,7 +9,7 @@ pub(super) const MANAGER_V6: &str = "2001:db8:9::99";
 /// A branch with a NAS, a manager on the internet that settles doubts, and these websites.
 pub(super) fn branch(websites: &[&str]) -> Line {
     let hosts: Vec<Host> = [NAS].iter().chain(websites).map(|address| host(address, 443)).collect();
-    Line { has_manager: true, settles_doubts: true, length_s: 400, ..Line::new(&hosts) }
+    Line { has_manager: true, length_s: 400, ..Line::new(&hosts) }
 }
 
 impl Log {

@@ -135,16 +135,29 @@ fn a_healthy_line_is_not_saved_again() {
 }
 
 #[test]
-fn the_file_of_the_previous_release_is_read_and_keeps_its_required_keys() {
+fn the_file_of_release_0_5_is_read() {
     let text = r#"{"threshold":{"per_mille":77},"addresses":{"provider":"198.51.100.1"},"is_degraded":true,"is_blocked":true,"families":"4","settles_doubts":true}"#;
     let mut checkpoint = Checkpoint::read(&json::parse(text.as_bytes()).unwrap()).unwrap();
     assert_eq!(checkpoint.resume_after(Some(Duration::ZERO)), None);
     let mut monitor = PathMonitor::<()>::default();
     monitor.restore(checkpoint, at(1));
     let PathSummary { settings, addresses, .. } = monitor.summary();
-    assert_eq!((settings.threshold.per_mille, settings.settles_doubts), (77, true));
+    assert_eq!(settings.threshold.per_mille, 77);
     assert_eq!(addresses.provider, Some(ip(PROVIDER)));
+}
 
-    let written = Checkpoint::default().json();
-    assert_eq!(written, r#"{"threshold":{"per_mille":100},"addresses":{},"is_degraded":false}"#);
+#[test]
+fn a_line_that_an_earlier_release_saved_as_blocked_resumes_as_a_doubt() {
+    let mut monitor = PathMonitor::<()>::default();
+    let fault = Fault { since: at(5), evidence: PathEvidence::Networks };
+    monitor.state[LINE].phase = Phase::Down(fault);
+    monitor.reporter.update(&monitor.state, &monitor.evidence, None);
+    monitor.advance_checkpoint(at(9));
+    let Some(Action::Save(saved)) = monitor.next_action() else { panic!("nothing was saved") };
+    let text = saved.json().replace(r#""doubts""#, r#""is_blocked":true,"doubts""#);
+
+    let mut monitor = PathMonitor::<()>::default();
+    monitor.restore(Checkpoint::read(&json::parse(text.as_bytes()).unwrap()).unwrap(), at(10));
+    let doubt = monitor.state[LINE].phase.doubt().unwrap();
+    assert_eq!((doubt.since, doubt.evidence), (fault.since, Some(fault.evidence)));
 }

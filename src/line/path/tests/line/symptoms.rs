@@ -71,7 +71,6 @@ impl Site {
         let hosts = THREE_NETWORKS.map(|address| host(address, 443));
         let line = Line {
             has_manager: true,
-            settles_doubts: true,
             symptoms: self.settings,
             length_s: ONSET + self.length_s,
             ..Line::new(&hosts[..self.targets])

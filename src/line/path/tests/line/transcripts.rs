@@ -217,10 +217,6 @@ fn blocked_lines() {
             ("the same without ping", Line { has_ping: false, ..core(dialled(&[])) }),
             ("the core fails, and the manager is on port 443", core(on_443(&[SHOP]))),
             (
-                "the core fails, with an older manager",
-                Line { settles_doubts: false, ..core(branch(&[SHOP, WEB])) },
-            ),
-            (
                 "the core fails, and the targets are removed at 150",
                 core(mail()).with(1..4, |h| h.removed_at = Some(150)),
             ),
