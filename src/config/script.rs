@@ -13,7 +13,7 @@ use super::schema::{Entry, Keys, redacted_members, spaced_object, to_compact_jso
 use crate::base::json::{Kind, quote};
 use crate::base::secret::{Environment, Secrecy, Written, hide_sent};
 use crate::base::text::closest_match;
-use crate::base::units::{Family, Host, HostPort, is_host};
+use crate::base::units::{Family, HostPort, is_host};
 use crate::model::http::HttpCheck;
 use crate::model::script::preset::{NAMES, Preset, is_preset_data};
 use crate::model::script::{
@@ -179,16 +179,10 @@ impl Exchange {
         let mut steps = match &self.script {
             None => Vec::new(),
             Some(FleetScript::Steps(steps)) => steps.iter().filter_map(RawStep::step).collect(),
-            Some(FleetScript::Preset(preset)) => {
-                let host = self.server_name.as_deref().map_or(address.host.clone(), Host::from);
-                let server = HostPort { host, port: address.port };
-                match self.tls {
-                    Some(TlsMode::StartTls) => {
-                        preset.starttls(&server, tls.clone()).unwrap_or_default()
-                    }
-                    _ => preset.steps(&server),
-                }
+            Some(FleetScript::Preset(preset)) if self.tls == Some(TlsMode::StartTls) => {
+                preset.starttls(tls.clone()).unwrap_or_default()
             }
+            Some(FleetScript::Preset(preset)) => preset.steps(),
         };
         if self.tls_mode() == Some(TlsMode::Implicit) {
             steps.insert(0, Step::Tls(tls));
@@ -198,7 +192,7 @@ impl Exchange {
 }
 
 fn supports_starttls(preset: &Preset) -> bool {
-    preset.starttls(&HostPort::default(), StartTls::default()).is_some()
+    preset.starttls(StartTls::default()).is_some()
 }
 
 fn read_tls(cx: &mut ParseContext<'_, '_>) -> Option<TlsMode> {

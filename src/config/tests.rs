@@ -270,20 +270,6 @@ fn titles_goals_and_quiet_hours_are_read_and_written_back() {
     }
 }
 
-#[test]
-fn http_host_is_the_server_name_or_the_address() {
-    for (more, host) in
-        [("", "10.0.0.7"), (r#","server_name":"shop.example.org""#, "shop.example.org")]
-    {
-        let target = format!(r#"{{"name":"t","address":"10.0.0.7:443","script":"https"{more}}}"#);
-        let fleet = fleet(&format!(r#"{{"targets":[{target}]}}"#));
-        let steps =
-            format!("{:?}", fleet.targets[0].exchange.expand(&fleet.targets[0].address).steps);
-        let bytes = format!("{:?}", format!("\r\nHost: {host}\r\n").as_bytes());
-        assert!(steps.contains(bytes.trim_matches(['[', ']'])), "{host}: {steps}");
-    }
-}
-
 fn targets(count: usize) -> Vec<Target> {
     let target = |i| {
         Target::new(

@@ -160,8 +160,6 @@ pub struct ChannelWriter {
     sealer: Option<CipherState>,
     /// Shortens outgoing lines, if the peer is a manager that can restore them.
     compactor: Option<Box<Compactor>>,
-    /// Whether the peer is a manager that takes a blank line as a keepalive.
-    pub takes_blanks: bool,
 }
 
 impl ChannelWriter {
@@ -450,12 +448,7 @@ impl Handshake {
                 expanded: VecDeque::new(),
                 is_closed: false,
             },
-            writer: ChannelWriter {
-                stream,
-                sealer: Some(sealer),
-                compactor,
-                takes_blanks: peer.blanks,
-            },
+            writer: ChannelWriter { stream, sealer: Some(sealer), compactor },
             peer,
         })
     }

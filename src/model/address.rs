@@ -16,7 +16,7 @@ use crate::base::units::{
     Host, HostPort, format_duration, parse_duration, refuse_variable_in_host,
 };
 
-/// The placeholder port of a ping target. ICMP has no ports, but older managers reject records
+/// The placeholder port of a ping target. ICMP has no ports, but the format doesn't allow records
 /// whose address lacks one. Nothing connects to this port.
 const PING_PLACEHOLDER_PORT: u16 = 7;
 const DNS_PORT: u16 = 53;

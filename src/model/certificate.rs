@@ -38,12 +38,12 @@ impl Tls {
 pub struct Certificate {
     /// The earliest expiry time (`notAfter`) among the certificates on the path to a CA.
     pub until: Wall,
-    /// The earliest start time (`notBefore`) among the certificates that expire then. Older agents
-    /// report the latest start on the whole path, or nothing.
+    /// The earliest start time (`notBefore`) among the certificates that expire then. Older records
+    /// have the latest start on the whole path, or nothing.
     pub from: Option<Wall>,
     pub issuer: String,
     pub flaw: Option<Flaw>,
-    /// The result of verifying the chain. Older agents do not report it.
+    /// The result of verifying the chain. Older records lack it.
     pub trust: Option<Trust>,
     /// The server that presented the certificate, if an HTTP check was redirected to it.
     pub redirect: Option<String>,

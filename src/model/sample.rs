@@ -73,7 +73,7 @@ impl FailureDetail {
 
 /// Returns the HTTP status with which a failure's message begins.
 fn http_status(text: &str) -> Option<u16> {
-    // Older agents write `HOST:PORT returned 502 Bad Gateway`.
+    // Older records have `HOST:PORT returned 502 Bad Gateway`.
     let after_address = text.split_once(' ').and_then(|(_, rest)| rest.strip_prefix("returned "));
     let word = after_address.unwrap_or(text).split([' ', ',']).next()?;
     word.parse().ok().filter(|status| word.len() == 3 && *status >= 100)
@@ -91,7 +91,7 @@ pub struct Sample {
     /// The failure, or `None` if the target responded as expected.
     pub failure: Option<Failure>,
     /// Whether the agent's own network was working during the probe. This is set only for probes
-    /// that got no response, and older agents never set it.
+    /// that got no response, and older records never have it.
     pub network: Option<bool>,
     /// Number of connection attempts, across all addresses and retries. For ping and DNS, it is the
     /// number of requests sent to the address that determined the result.

@@ -318,6 +318,8 @@ words! {
 pub enum SiteProblem {
     /// The agent is disconnected.
     NoContact,
+    /// The agent is refused, because its release is too old.
+    Outdated,
     LanDown,
     InternetDown,
     NoNameServer,
@@ -340,6 +342,7 @@ impl SiteProblem {
         let name = site.unwrap_or(MANAGERS_SITE);
         match self {
             SiteProblem::NoContact => format!("{NO_CONTACT} with {name}"),
+            SiteProblem::Outdated => format!("the agent at {name} needs an upgrade"),
             SiteProblem::LanDown => describe_part(LossPlace::Lan, site, "down"),
             SiteProblem::InternetDown => describe_part(LossPlace::Line, site, "down"),
             SiteProblem::NoNameServer if site.is_none() => "names cannot be resolved".to_string(),

@@ -26,7 +26,7 @@ impl Guest {
         let host = TcpListener::bind((own_loopback(), 0)).unwrap();
         let address = host.local_addr().unwrap().to_string().parse().unwrap();
         let interval = if preset.is_some() { SCRIPT_TIMEOUT } else { Duration::from_millis(200) };
-        let steps = preset.map(|preset| preset.steps(&address)).unwrap_or_default();
+        let steps = preset.map(|preset| preset.steps()).unwrap_or_default();
         let terms = ProbeSettings {
             script: Script { steps },
             interval,

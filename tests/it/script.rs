@@ -72,8 +72,8 @@ fn a_target_is_up_if_it_answers_as_expected() {
     let chunks =
         r"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nwe\r\n5\r\nlcome\r\n0\r\n\r\n";
     let (_web, web) = server(&["--mode", "banner", "--banner", &format!("{hints}{chunks}")]);
-    let page = Preset { body: Some("welcome".to_string()), ..Preset::new("http") };
-    let page = page.steps(&web.to_string().parse().unwrap());
+    let status = Expect { start: vec![b"HTTP/1.1 200".to_vec()], ..Expect::default() };
+    let page = vec![send("GET / HTTP/1.1\r\n\r\n"), Step::Expect(status), expect("welcome")];
     let (mut gone, refused) = server(&[]);
     gone.kill();
     let cases = [
@@ -161,7 +161,7 @@ fn presets_accept_only_answers_of_their_protocol() {
     let (_banner, banner) = server(&["--mode", "banner", "--banner", "SSH-2.0-Other"]);
     let (_echo, echo) = server(&["--mode", "echo"]);
     let of = |name, addr: SocketAddr| {
-        let steps = Preset::new(name).steps(&addr.to_string().parse().unwrap());
+        let steps = Preset::new(name).steps();
         target(name, addr, Want::Open, steps)
     };
     let all = results(&[of("ssh", banner), of("imap", banner), of("redis", echo)]);

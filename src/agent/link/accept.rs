@@ -139,7 +139,7 @@ fn run(
 
 /// Sends messages until the session ends, then closes the connection.
 fn send(session: &Arc<Session>, mut writer: ChannelWriter) {
-    let mut sender = Sender::new(Arc::clone(session), writer.takes_blanks);
+    let mut sender = Sender::new(Arc::clone(session));
     while !session.has_ended() {
         let generation = session.agent.notifier.generation();
         let mut out = Vec::new();

@@ -36,9 +36,6 @@ const OUTBOX_MAX: usize = 64;
 /// The rest of `FORKS_MAX` is reserved for restores from a VM snapshot. After a restore, the
 /// session can't continue without a new fork.
 const REFILL_FORKS_MAX: usize = FORKS_MAX / 2;
-/// Maximum number of runs that a keepalive lists in full during a comparison. Older managers lose
-/// track of the order of omitted runs.
-const FULL_LIST_MAX: usize = 32;
 
 /// State shared by a session's reader and writer threads.
 #[derive(Default)]
@@ -87,6 +84,13 @@ pub fn admit(
     key: Option<&Key>,
     peer: Option<IpAddr>,
 ) -> Result<Arc<Session>, Refusal> {
+    // Every manager from 0.5.0 on takes blank lines. An earlier one stays among the known managers,
+    // so that the spool keeps its records.
+    if !manager.blanks {
+        let name = &manager.name;
+        let text = format!("manager {name} is older than 0.5.0: upgrade tcpmon-manager there");
+        return Err(Refusal::with_reply(text));
+    }
     let admitted = lock(&agent.managers).admit(manager, key, clock::mono());
     let serial = admitted.map_err(Refusal::with_reply)?;
     // If this session replaces an older one, wake the older session's sending thread so that it
@@ -230,7 +234,7 @@ impl Session {
 
         let managers = lock(&self.agent.managers);
         let acknowledged = managers.acknowledged(self.serial, epoch);
-        let (run, _) = managers.origin_of(epoch);
+        let (run, forked_after) = managers.origin_of(epoch);
         let may_refill = managers.forks(self.serial).len() < REFILL_FORKS_MAX;
         drop(managers);
 
@@ -244,8 +248,7 @@ impl Session {
             _ => ForkSearch::new(&part.range, cursor.seq, acknowledged, is_current),
         };
         // Compare checksums only if we are still searching for the point where our records and the
-        // manager's diverge, and the manager has named a record to compare. Older managers never
-        // name one.
+        // manager's diverge, and the manager has named a record to compare.
         let record_to_compare = if search.next().is_some() { cursor.record } else { None };
         if let Some(record) = record_to_compare {
             let checksum = rollbacks::checksum(&self.agent.recorder.spool, run, record);
@@ -268,7 +271,9 @@ impl Session {
         // `REFILL_FORKS_MAX` forks.
         let is_refill = !is_current && search.last_common == 0;
         let should_fork = search.is_forked && (may_refill || !is_refill);
-        let seq = if should_fork { search.last_common } else { cursor.seq.min(part.range.last) };
+        let stored = cursor.seq.min(part.range.last);
+        // A manager whose disk fails asks for every epoch from its start, which is later for a fork.
+        let seq = if should_fork { search.last_common } else { stored.max(forked_after) };
         if should_fork {
             self.fork(epoch, seq, is_current)?;
         }
@@ -311,8 +316,7 @@ impl Session {
     /// minutes.
     pub fn omit_compared_runs(&self, status: &mut Status) {
         let SessionState { searches, sent, .. } = &*lock(&self.shared);
-        let is_long = status.epochs.len() > FULL_LIST_MAX;
-        let Some(current) = status.epochs.last().filter(|_| is_long && !searches.is_empty()) else {
+        let Some(current) = status.epochs.last().filter(|_| !searches.is_empty()) else {
             return;
         };
         let requested = status.compare.as_ref().map_or(current.epoch, |request| request.epoch);
@@ -789,8 +793,7 @@ mod tests {
             let name = "a".parse().unwrap();
             let agent =
                 SimAgent::start_with_flush(Path::new("/a"), &name, 64 << 20, flush).unwrap();
-            let (_, session) = agent.accept_from(&hello(), manager.parse().ok()).unwrap();
-            let mut session = session.with_blanks();
+            let (_, mut session) = agent.accept_from(&hello(), manager.parse().ok()).unwrap();
             configure_every(&mut session, targets, SECOND * interval_s);
             hear(&mut session, Message::Resume(vec![(agent.epoch(), 0).into()])).unwrap();
             let mut site = Site { agent, session, down: None };
@@ -981,12 +984,15 @@ mod tests {
         let traffic = Site::new("10.0.0.9", None, 0, 10).run(SECOND * 600);
         // Two more packets have the line's quality.
         assert_eq!((traffic.packets, traffic.blanks, traffic.statuses), (62, 60, 10));
+    }
 
-        // An older manager would end the session.
-        let (agent, mut session) = connected_agent();
-        hear(&mut session, Message::Resume(vec![(agent.epoch(), 0).into()])).unwrap();
-        let traffic = Site { agent, session, down: None }.run(SECOND * 600);
-        assert!(traffic.blanks == 0 && traffic.statuses >= 60, "{traffic:?}");
+    #[test]
+    fn a_manager_before_0_5_is_refused() {
+        let (_time, _disk) = (time::start(1), disk::start());
+        let (agent, _) = connected_agent();
+        let old = Hello { release: None, blanks: false, ..hello() };
+        assert!(agent.accept(&old).err().unwrap().contains("upgrade tcpmon-manager"));
+        assert!(agent.accept(&Hello { release: None, ..hello() }).is_ok());
     }
 
     /// The agent stops in the middle of a backlog. Without a link, its next run fills the spool.

@@ -186,6 +186,9 @@ impl From<(Epoch, u64)> for Cursor {
 }
 
 /// The status that an agent includes in each keepalive.
+///
+/// `path`, `line` and `up` are optional only so that the manager can read the `version` of an agent
+/// that it refuses.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Status {
     /// The ranges of records that the manager may still need, one per epoch, oldest first. The last
@@ -206,9 +209,9 @@ pub struct Status {
     /// When the agent's own network went down. `Some(Wall(0))` means that the network is up, and
     /// `None` that its state is unknown.
     pub offline: Option<Wall>,
-    /// The state of the agent's LAN and internet connection. Older agents do not send this field.
+    /// The state of the agent's LAN and internet connection.
     pub path: Option<PathState>,
-    /// The current evidence about the line. Older agents do not send this field.
+    /// The current evidence about the line.
     pub line: Option<Arc<LineStatus>>,
     /// The number of targets whose host names can't be resolved. This includes the targets that are
     /// still probed at cached addresses (`stale`).
@@ -216,7 +219,7 @@ pub struct Status {
     /// The targets whose names can't be resolved but that are still probed at cached addresses. At
     /// most `STALE_TARGETS_MAX` are listed.
     pub stale: Vec<Name>,
-    /// The host's uptime. Older agents do not send it.
+    /// The host's uptime.
     pub up: Option<HostUptime>,
     /// The agent's release, for managers and from agents whose hello has none. It is `None` before 0.2.0.
     pub version: Option<Release>,

@@ -669,6 +669,11 @@ impl AgentStatus {
         self.link.as_ref().is_some_and(|link| link.connected)
     }
 
+    /// See [`LinkState::is_outdated`].
+    pub fn is_outdated(&self) -> bool {
+        self.link.as_ref().is_some_and(|link| link.is_outdated)
+    }
+
     /// Returns the title for a sentence, or `None` if the site is the only one and nobody has named it.
     pub fn place(&self) -> Option<&str> {
         (!self.is_only_site || self.title != MANAGERS_SITE).then_some(&self.title)
@@ -709,7 +714,9 @@ impl AgentStatus {
 
     /// Returns the worst problem of the agent's site, and when it began if that is known.
     pub fn site_problem(&self) -> Option<(SiteProblem, Option<Wall>)> {
-        if self.is_lost && !self.is_connected() {
+        if self.is_outdated() {
+            Some((SiteProblem::Outdated, None))
+        } else if self.is_lost && !self.is_connected() {
             Some((SiteProblem::NoContact, self.link.as_ref().map(LinkState::last_contact)))
         } else if self.is_lost && self.line.state == LineState::Unknown {
             Some((SiteProblem::LanDown, self.uplink_down))
@@ -786,7 +793,7 @@ impl AgentStatus {
             return vec!["revoked: invite it again, or remove it from the fleet file".to_string()];
         }
         let mut notes = Vec::new();
-        if !link.connected {
+        if link.is_away() {
             let absence = format!("no contact for {}", format_age(now.since(link.last_contact())));
             let cause = self.managers_outage.as_ref().unwrap_or(&link.last_error);
             notes.push(with_cause(&absence, cause));

@@ -105,7 +105,6 @@ pub fn invite(args: &Args) -> Result<String, EarlyExit> {
 fn check_listener(data: &Path, invitation: &str) -> Option<String> {
     let Invitation { manager, .. } = invitation.parse().ok()?;
     let invited_to = manager.literal()?.ip();
-    // A manager of an earlier release doesn't know this request.
     let bound = control_client::send_request(data, &[control_client::LISTEN_ADDRESS]).ok()??;
     ip_version_warning(bound.parse().ok()?, invited_to)
 }

@@ -66,8 +66,7 @@ fn asks_to_leave(line: &str) -> bool {
 
 /// Prints the status table, and returns the next line of input.
 fn print_once(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Result<String> {
-    // An older manager doesn't know the first request.
-    let table = ask(&[RESULTS_REQUEST]).or_else(|_| ask(&["status"]));
+    let table = ask(&[RESULTS_REQUEST]);
     let table = table.unwrap_or_else(|error| format!("{error}\n"));
     out.write_all(table.as_bytes())?;
     out.flush()?;

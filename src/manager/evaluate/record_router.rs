@@ -5,7 +5,7 @@
 //!
 //! - A summary precedes the individual results that compaction kept from the same period, so the
 //!   results reconstructed from it are buffered and interleaved with them.
-//! - Older agents don't report whether a timeout was caused by the target or by their own network.
+//! - The records of early releases don't say whether a timeout was caused by the target or by their own network.
 //!   Such results are buffered until later results reveal the cause.
 //!
 //! Records for unknown targets are dropped, so they use no memory.
@@ -49,7 +49,7 @@ pub struct RecordRouter {
     /// For each target, the results that were expanded from summary records and have not been
     /// emitted yet.
     summaries: HashMap<Name, VecDeque<Peekable<ReconstructedResults>>>,
-    /// Unanswered probes that were reported by older agents. They are buffered until it is known
+    /// Unanswered probes in the records of early releases. They are buffered until it is known
     /// whether the target or the agent's network was at fault.
     unanswered: Network<Name, (Sample, Wall, RowRecord)>,
     pub(super) line_delay: LineDelay,

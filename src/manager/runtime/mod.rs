@@ -284,6 +284,7 @@ impl Core {
         for (index, link) in self.all_links().iter().enumerate() {
             link.check_key();
             link.check_clone();
+            link.check_outdated();
             // Keep a recent timestamp on disk. After a reboot, a host without a real-time clock uses it as
             // a lower bound for the current time.
             let saves_time = round == 1 || (is_retaining && index == 0);

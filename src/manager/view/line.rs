@@ -116,7 +116,7 @@ pub fn problem_sentence(agent: &AgentStatus, problem: SiteProblem) -> String {
 /// Returns the state of a site in a few words, which name the part that is at fault.
 pub fn site_state(agent: &AgentStatus) -> &'static str {
     match agent.line.state {
-        LineState::Unknown if !agent.is_connected() => NO_CONTACT,
+        LineState::Unknown if !agent.is_connected() && !agent.is_outdated() => NO_CONTACT,
         LineState::Unknown if is_lan_down(agent) => LAN_DOWN,
         _ if matches!(agent.site_problem(), Some((SiteProblem::LostTarget, _))) => {
             "target unreachable"

@@ -267,6 +267,9 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     if target.is_paused() {
         return Some(Cell::with_text(StateClass::Muted, "-"));
     }
+    if agent.is_outdated() {
+        return Some(Cell::with_text(StateClass::Unreachable, "needs upgrade"));
+    }
     if agent.is_lost && !agent.is_connected() {
         return Some(Cell::with_text(StateClass::Unreachable, NO_CONTACT));
     }

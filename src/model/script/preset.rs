@@ -4,12 +4,10 @@
 //! session cleanly. It reads each reply completely before sending more, because any unread
 //! remainder would be mistaken for the next reply.
 //!
-//! The manager expands presets into plain steps, so presets also work on older agents, as long as
-//! they use no new kind of step. The presets `http` and `https` select the HTTP check instead, and
-//! become steps only for agents that don't support it.
+//! The manager expands presets into plain steps. The presets `http` and `https` select the HTTP check
+//! instead.
 
 use super::{Expect, StartTls, Step};
-use crate::base::units::HostPort;
 use crate::model::http::{HttpOptions, StatusPattern};
 
 /// The names of all presets (built-in scripts).
@@ -81,20 +79,20 @@ impl Preset {
         if self.status.is_empty() { &StatusPattern::DEFAULT } else { &self.status }
     }
 
-    /// Returns the preset's steps for a server at `address`.
-    pub fn steps(&self, address: &HostPort) -> Vec<Step> {
-        let dialogue = self.dialogue(address, false);
+    /// Returns the preset's steps, of which an HTTP check has none.
+    pub fn steps(&self) -> Vec<Step> {
+        let dialogue = self.dialogue(false);
         [dialogue.greeting, dialogue.session].concat()
     }
 
     /// Returns the steps with an upgrade to TLS, or `None` if the protocol has no such upgrade.
-    pub fn starttls(&self, address: &HostPort, tls: StartTls) -> Option<Vec<Step>> {
-        let dialogue = self.dialogue(address, true);
+    pub fn starttls(&self, tls: StartTls) -> Option<Vec<Step>> {
+        let dialogue = self.dialogue(true);
         let upgrade = dialogue.upgrade?;
         Some([dialogue.greeting, upgrade, vec![Step::Tls(tls)], dialogue.session].concat())
     }
 
-    fn dialogue(&self, address: &HostPort, is_upgraded: bool) -> Dialogue {
+    fn dialogue(&self, is_upgraded: bool) -> Dialogue {
         match self.name {
             "smtp" => smtp(),
             "ssh" => ssh(),
@@ -104,20 +102,21 @@ impl Preset {
             "redis" => redis(),
             "mysql" => mysql(self.user.as_deref().unwrap_or_default(), is_upgraded),
             "postgres" => postgres(self.user.as_deref(), is_upgraded),
-            _ => Dialogue { session: http(self, address), ..Dialogue::default() },
+            // An HTTP check is no script.
+            _ => Dialogue::default(),
         }
     }
 }
 
-/// Returns whether `bytes` is what a preset other than HTTP sends, and so has no secret. Agents get
+/// Returns whether `bytes` is what a preset sends, and so has no secret. Agents get
 /// presets as plain steps, and can't otherwise tell them from hand-written ones.
 pub fn is_preset_data(bytes: &[u8]) -> bool {
     if bytes.ends_with(POSTGRES_LOGIN_END.as_bytes()) || bytes.ends_with(MYSQL_LOGIN_END) {
         return true;
     }
     let step = send(bytes);
-    NAMES.into_iter().map(Preset::new).filter(|preset| !preset.is_http()).any(|preset| {
-        let Dialogue { greeting, upgrade, session } = preset.dialogue(&HostPort::default(), false);
+    NAMES.into_iter().map(Preset::new).any(|preset| {
+        let Dialogue { greeting, upgrade, session } = preset.dialogue(false);
         [greeting, upgrade.unwrap_or_default(), session].concat().contains(&step)
     })
 }
@@ -238,7 +237,7 @@ fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
         session: vec![
             send(&mysql_packet(login_seq, &mysql_login(user, is_upgraded))),
             Step::Expect(reply),
-            // Send an empty password. Only old agents run this step; newer ones instead answer
+            // Send an empty password. Stored configurations have this step, but agents instead answer
             // according to the authentication method that the server requests.
             send(&mysql_packet(login_seq + 2, &[])),
         ],
@@ -303,34 +302,6 @@ fn postgres_login(user: &str) -> Vec<Step> {
         reject: patterns(&["Ecould not fork"]),
     };
     vec![send(&startup), Step::Expect(reply)]
-}
-
-/// Sends a GET request (RFC 9112) and checks the response's status and body.
-fn http(preset: &Preset, address: &HostPort) -> Vec<Step> {
-    let path = preset.path.as_deref().unwrap_or("/");
-    let default_port = if preset.name == "https" { ":443" } else { ":80" };
-    let host = address.to_string();
-    let host = host.strip_suffix(default_port).unwrap_or(&host);
-    let request = format!(
-        "GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: tcpmon\r\nAccept: */*\r\nConnection: close\r\n\r\n"
-    );
-
-    // Don't expect a space after the status code, because some servers end the status line there.
-    let mut status_lines = Vec::new();
-    for version in ["HTTP/1.1", "HTTP/1.0"] {
-        for status in preset.accepted_statuses() {
-            let (StatusPattern::Code(digits) | StatusPattern::Class(digits)) = status;
-            status_lines.push(format!("{version} {digits}"));
-        }
-    }
-
-    let mut steps = vec![send(request.as_bytes()), starts_with(&status_lines)];
-    if let Some(body) = &preset.body {
-        // Skip the headers. Some servers end lines without a carriage return.
-        steps.push(contains(&["\n\r\n", "\n\n"], &[]));
-        steps.push(contains(&[body], &[]));
-    }
-    steps
 }
 
 fn send(bytes: &[u8]) -> Step {
@@ -404,47 +375,17 @@ pub fn mysql_packet(number: u8, payload: &[u8]) -> Vec<u8> {
 mod tests {
     use super::*;
 
-    fn address(text: &str) -> HostPort {
-        text.parse().unwrap()
-    }
-
     #[test]
     fn every_service_name_has_a_script() {
-        for name in NAMES {
-            assert!(!Preset::new(name).steps(&address("h:80")).is_empty(), "{name}");
+        for preset in NAMES.map(Preset::new) {
+            assert_eq!(preset.steps().is_empty(), preset.is_http(), "{}", preset.name);
         }
-    }
-
-    #[test]
-    fn an_http_request_has_the_right_host_and_path() {
-        let first = |to: &str, want: &Preset| match &want.steps(&address(to))[0] {
-            Step::Send(bytes) => String::from_utf8(bytes.clone()).unwrap(),
-            step => panic!("{step:?}"),
-        };
-        let plain = first("www.example.org:80", &Preset::new("http"));
-        assert!(plain.starts_with("GET / HTTP/1.1\r\nHost: www.example.org\r\n"));
-        assert!(plain.ends_with("\r\n\r\n"));
-        let want = Preset { path: Some("/health".into()), ..Preset::new("http") };
-        let other = first("[::1]:8080", &want);
-        assert!(other.starts_with("GET /health HTTP/1.1\r\nHost: [::1]:8080\r\n"));
-    }
-
-    #[test]
-    fn the_expected_body_must_follow_the_headers() {
-        let want = Preset { body: Some("OK".into()), ..Preset::new("http") };
-        let steps = want.steps(&address("h:80"));
-        let texts = steps[2..].iter().map(|step| match step {
-            Step::Expect(expect) => &expect.anywhere[0][..],
-            step => panic!("{step:?}"),
-        });
-        assert_eq!(texts.collect::<Vec<_>>(), [&b"\n\r\n"[..], b"OK"]);
     }
 
     #[test]
     fn nothing_is_sent_before_the_greeting_has_ended() {
         for preset in ["smtp", "imap", "pop3", "ftp"].map(Preset::new) {
-            let to = address("h:25");
-            for steps in [preset.steps(&to), preset.starttls(&to, StartTls::default()).unwrap()] {
+            for steps in [preset.steps(), preset.starttls(StartTls::default()).unwrap()] {
                 let first = steps.iter().position(|s| matches!(s, Step::Send(_) | Step::Tls(_)));
                 let before = &steps[first.unwrap() - 1];
                 assert_eq!(*before, rest_of_line(), "{}", preset.name);
@@ -455,7 +396,7 @@ mod tests {
     #[test]
     fn a_mysql_login_names_user_and_plugin() {
         let preset = Preset { user: Some("probe".into()), ..Preset::new("mysql") };
-        let Step::Send(login) = &preset.steps(&address("h:3306"))[1] else { panic!("a login") };
+        let Step::Send(login) = &preset.steps()[1] else { panic!("a login") };
         assert_eq!(login[..4], [(login.len() - 4) as u8, 0, 0, 1]);
         assert_eq!(login[4..8], [0x01, 0x82, 0x18, 0]);
         let named = b"\0probe\0\0mysql_native_password\0";

@@ -281,7 +281,7 @@ impl SimAgent {
         let ours = self.hello();
         let admitted = session::admit(&self.agent, hello, None, peer);
         let session = admitted.map_err(|refusal| refusal.text)?;
-        let sender = Sender::new(Arc::clone(&session), false);
+        let sender = Sender::new(Arc::clone(&session));
         let session = SimSession { session, sender, seen_generation: 0 };
         Ok((ours, session))
     }
@@ -321,11 +321,6 @@ pub struct SimSession {
 }
 
 impl SimSession {
-    /// Makes this a session with a manager that takes blank keepalives. Call it before any output.
-    pub fn with_blanks(self) -> SimSession {
-        SimSession { sender: Sender::new(Arc::clone(&self.session), true), ..self }
-    }
-
     /// Handles a line from the manager. An error ends the session.
     pub fn receive(&mut self, line: &[u8]) -> Result<(), String> {
         self.session.handle_line(line)

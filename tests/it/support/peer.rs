@@ -58,7 +58,7 @@ impl Peer {
         let theirs = read_opening(line.as_bytes()).expect("an opening");
         let secrets = opening.agree(&theirs, line.as_bytes()).expect("secrets");
         // Tests read the plain form of records.
-        let hello = Hello { compact: false, blanks: false, ..hello.clone() };
+        let hello = Hello { compact: false, ..hello.clone() };
         let line = Message::Hello(hello, secrets.prove(identity)).line();
         peer.secrets = Some(secrets);
         peer.send(line.as_bytes());
@@ -117,7 +117,8 @@ impl Peer {
         let mut plain = Vec::new();
         let opened = secrets.opener.open(line.as_bytes(), &mut plain);
         opened.unwrap_or_else(|why| panic!("{line}: {why}"));
-        Some(String::from_utf8(plain).expect("text"))
+        // A blank line is only a keepalive.
+        if plain.is_empty() { self.line() } else { Some(String::from_utf8(plain).expect("text")) }
     }
 
     /// Waits for the next matching message, skipping records and other messages.

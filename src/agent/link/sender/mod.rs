@@ -19,7 +19,6 @@ use crate::agent::spool::FLUSH_DEFAULT;
 use crate::line::path::PathSummary;
 use crate::link::protocol::{self, Cursor, EpochRange, Message, Status};
 use crate::model::line::{LineQuality, LineStatus};
-use crate::model::record::GapReason;
 use crate::model::{Epoch, Mono};
 use crate::sys::journal::Follower;
 use crate::sys::{clock, log};
@@ -47,8 +46,6 @@ pub struct Sender {
     session: Arc<Session>,
     /// Whether routine records may wait for the next keepalive.
     is_remote: bool,
-    /// Whether the manager takes a blank line as a keepalive.
-    takes_blanks: bool,
     started: Mono,
     /// The last status that was sent, [without its counters](without_counters), and when.
     reported: Status,
@@ -77,10 +74,9 @@ pub struct Sender {
 }
 
 impl Sender {
-    pub fn new(session: Arc<Session>, takes_blanks: bool) -> Sender {
+    pub fn new(session: Arc<Session>) -> Sender {
         Sender {
             is_remote: session.is_remote(),
-            takes_blanks,
             session,
             started: clock::mono(),
             reported: Status::default(),
@@ -161,7 +157,7 @@ impl Sender {
 
     /// Appends the agent's status if the manager needs it, and a blank line if that is due.
     fn push_keepalive(&mut self, compare: Option<Cursor>, now: Mono, out: &mut Vec<u8>) {
-        let is_blank_due = self.takes_blanks && self.has_resumed && now >= self.next_keepalive;
+        let is_blank_due = self.has_resumed && now >= self.next_keepalive;
         self.next_keepalive = now.after(Duration::from_secs(protocol::KEEPALIVE_INTERVAL_S));
         let mut status = Status { compare, ..self.session.agent.status(self.session.serial) };
         self.session.omit_compared_runs(&mut status);
@@ -353,15 +349,12 @@ impl Sender {
         if sent >= range.last {
             return (sent, batch);
         }
-        let (run, forked_after) = lock(&self.session.agent.managers).origin_of(range.epoch);
+        let (run, _) = lock(&self.session.agent.managers).origin_of(range.epoch);
         let follower = match self.follower.take() {
             Some(follower) if follower.epoch == run && follower.next == sent + 1 => follower,
             _ => Follower::new(run, sent + 1),
         };
         let follower = self.follower.insert(follower);
-        // Older managers expect every epoch to start at record 1. If this epoch starts later, send
-        // a gap record that covers the preceding sequence numbers.
-        follower.give_up(forked_after, GapReason::Deleted, clock::wall(), &mut batch);
         let spool = &self.session.agent.recorder.spool;
         if let Err(error) = spool.read(follower, range.last, bytes, &mut batch) {
             log::line(format_args!("spool: {error}"));

@@ -33,6 +33,8 @@ pub struct LinkState {
     pub last_error: String,
     /// Whether all of the agent's keys have been revoked.
     pub is_revoked: bool,
+    /// Whether the agent keeps connecting, but is refused because its release is too old.
+    pub is_outdated: bool,
     /// Whether a second process keeps trying to connect as this agent.
     pub is_cloned: bool,
     /// Whether the agent was invited to reach the manager by a host name.
@@ -63,10 +65,9 @@ pub struct LinkState {
     pub spool_error: String,
     /// When the agent lost its network, as reported in its [`crate::link::protocol::Status`].
     pub offline: Option<Wall>,
-    /// The state of the agent's LAN and internet connection, with times on the agent's clock. Older
-    /// agents do not report it.
+    /// The state of the agent's LAN and internet connection, with times on the agent's clock.
     pub path: Option<PathState>,
-    /// The agent's latest evidence about its line. Older agents report none.
+    /// The agent's latest evidence about its line.
     pub line: Option<LineStatus>,
     /// If the manager can't store the agent's results, a message for the user that says why and
     /// since when.
@@ -84,11 +85,16 @@ pub struct LinkState {
     pub http: Option<SocketAddr>,
 }
 
-times!(LinkState: since, last_seen; connected, last_error, is_revoked, is_cloned, dials_name, id, origin,
+times!(LinkState: since, last_seen; connected, last_error, is_revoked, is_outdated, is_cloned, dials_name, id, origin,
     clock_offset_ms, to_fetch, backlog_end, held, revision, pending, rejected, spool_error, offline,
     path, line, unstored, unresolved, stale, version, http);
 
 impl LinkState {
+    /// Returns whether there is no contact with the agent, not even to refuse it.
+    pub fn is_away(&self) -> bool {
+        !self.connected && !self.is_outdated
+    }
+
     /// Returns the agent's clock offset if it exceeds [`MAX_CLOCK_SKEW_MS`] in either direction.
     pub fn clock_skew_ms(&self) -> Option<i64> {
         self.clock_offset_ms.filter(|ms| ms.unsigned_abs() > MAX_CLOCK_SKEW_MS.unsigned_abs())
@@ -128,6 +134,11 @@ impl LinkState {
 
     fn described_problems(&self) -> Vec<(Problem, String)> {
         let mut problems = Vec::new();
+        if self.is_outdated {
+            let remedy = "it is too old for this manager, so its targets are not monitored. Upgrade \
+                          tcpmon-agent there, and it will deliver the results that it has kept";
+            problems.push((Problem::Outdated, with_cause(Problem::Outdated.describe(), remedy)));
+        }
         if !self.spool_error.is_empty() {
             problems
                 .push((Problem::Spool, with_cause(Problem::Spool.describe(), &self.spool_error)));

@@ -211,6 +211,11 @@ impl LiveAgent {
     /// Updates the verdict on the agent's uplink from its anchors and what it has `reported`. See
     /// [`offline_since`].
     pub(super) fn refresh_uplink(&mut self, rows: &Rows, reported: Option<Connectivity>) {
+        if self.link.as_ref().is_some_and(|link| link.is_outdated) {
+            // No result could end an outage.
+            self.uplink_down = None;
+            return;
+        }
         let anchors = rows.anchors(self.no);
         // Use the raw timelines, because `FleetTimelines::row` masks failures while the uplink is
         // down.
@@ -308,7 +313,7 @@ impl LiveAgent {
     /// Returns the agent's condition, or `None` until the first connection attempt has finished.
     fn condition(&self, stops: &Stops, now: Wall) -> Option<TimedCondition> {
         let link = self.link.as_ref()?;
-        if !link.connected {
+        if link.is_away() {
             return Some(Condition::Away.since(link.away_since(stops, now)?));
         }
         Some(match self.uplink_down {
@@ -327,7 +332,8 @@ impl LiveAgent {
     pub fn facts(&self, now: Wall) -> Facts {
         let Some(announced) = self.announced.0 else { return Facts::default() };
         let is_down = announced.condition.is_site_outage();
-        let is_out = self.uplink_down.is_some() || !self.is_connected();
+        let is_out =
+            self.uplink_down.is_some() || self.link.as_ref().is_none_or(LinkState::is_away);
         let is_doubtful = announced.is_fine() && (is_out || self.site.is_overdue);
         let is = if announced.is_fine() { self.site.stable(announced) } else { announced };
         let down_since = is_down.then(|| self.site.down_since().unwrap_or(is.since));
@@ -388,6 +394,7 @@ impl LiveAgent {
         }
         match announced.condition {
             Condition::Away => true,
+            Condition::Trouble if link.is_outdated => true,
             Condition::UplinkDown => cause == Blindness::NoNetwork,
             // If the agent has a storage problem, that is the problem that was announced, because a
             // notification names only the most severe one. A storage problem doesn't explain why a

@@ -190,6 +190,12 @@ impl Agents {
     /// what is wrong with the link.
     pub fn set_link(&mut self, rows: &Rows, index: AgentNo, mut link: LinkState) -> Option<String> {
         let agent = &mut self.agents[index];
+        // A site is in contact for as long as its agent is refused, but delivers no results.
+        if agent.link.as_ref().is_some_and(|old| old.is_outdated) {
+            agent.earlier_contact = None;
+            agent.history.lost_at = link.is_away().then(|| link.last_contact());
+            agent.resumed_at = link.since;
+        }
         // The last known contact before the manager's start may not have been the real last one. If the
         // manager's stop can't explain such a late return, the absence therefore counts from its start.
         if let Some(contact) = agent.earlier_contact.take_if(|_| link.connected) {

@@ -29,7 +29,7 @@ pub enum Network {
 
 impl Origin {
     /// Describes a connection between the addresses `agent` and `manager`. `reported` is the
-    /// address that the agent sees at its own end, which older agents don't report.
+    /// address that the agent sees at its own end, if it reports one.
     pub fn new(agent: IpAddr, manager: IpAddr, reported: Option<IpAddr>) -> Origin {
         let agent = agent.to_canonical();
         let reported = reported.unwrap_or(agent).to_canonical();

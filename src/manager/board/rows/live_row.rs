@@ -98,7 +98,7 @@ pub struct LiveRow {
     /// A caveat that the agent reported about this target's successful results, such as a redirect
     /// that was not followed. The text is untrusted.
     pub note: Option<Box<str>>,
-    /// A heartbeat's latest check-in. Older agents don't report it.
+    /// A heartbeat's latest check-in, if a record has it.
     pub last_run: Option<JobRun>,
     /// When a result from this agent last confirmed the target's state.
     pub last_seen: Option<Wall>,

@@ -112,7 +112,7 @@ pub fn rows_with_other_certificate(rows: &Rows, target: TargetNo) -> Vec<&LiveRo
     let rows = rows.agreeing(target, Condition::Fine).into_iter();
     let mut seen = rows.filter_map(|row| Some((row, row.certificate.as_deref()?)));
     let Some((_, first)) = seen.next() else { return Vec::new() };
-    // Older agents report no identifying details other than the expiry time and the issuer.
+    // A result identifies a certificate only by its times and its issuer.
     seen.filter(|(_, other)| other.redirect == first.redirect)
         .filter(|(_, other)| other.until != first.until || other.issuer != first.issuer)
         .map(|(row, _)| row)

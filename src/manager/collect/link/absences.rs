@@ -39,7 +39,7 @@ impl Link {
 
         // If the agent still hasn't connected well after the manager started, record a
         // disconnection. The agent may have become unreachable while the manager was stopped.
-        let is_overdue = !inner.shown.connected && now.since(inner.shown.since) >= AWAY_AFTER;
+        let is_overdue = inner.shown.is_away() && now.since(inner.shown.since) >= AWAY_AFTER;
         if is_overdue && inner.state.id.is_some() && !inner.state.is_away() {
             inner.state.record_disconnect(inner.shown.since, now, &inner.shown.last_error);
             if let Some(away) = inner.state.away.last_mut() {

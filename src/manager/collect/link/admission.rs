@@ -1,11 +1,14 @@
 //! Verifies that a connection comes from the expected agent, based on the peer's key, agent ID and
-//! process instance.
+//! process instance, and that its release is supported.
 
 use super::*;
 use crate::manager::store::invitations;
 
 /// Why the connection of a revoked agent was ended or refused.
 pub(super) const REVOKED: &str = "its key was revoked";
+
+/// The earliest release of an agent that the manager serves.
+const OLDEST_AGENT: Release = Release(0, 7, 0);
 
 /// How long one process must keep another out to count as a clone. The session of a process that
 /// has been restarted times out sooner.
@@ -93,6 +96,43 @@ impl Link {
             (was_cloned || rivalry.proves_clone()) && now.since(rivalry.latest) < CLONE_GONE_AFTER;
         if inner.state.is_cloned != was_cloned {
             inner.unsaved = true;
+            inner.is_save_due = true;
+            drop(inner);
+            self.publish();
+        }
+    }
+
+    /// Refuses an agent that is too old, given the `version` in its keepalive. That is a contact, so
+    /// the agent then counts as outdated instead of away.
+    ///
+    /// The agent gets no `bye`, after which it might forget this manager and delete its records.
+    pub(super) fn check_release(&self, version: Option<Release>, now: Wall) -> Result<()> {
+        let inner = &mut *lock(&self.inner);
+        let release = inner.session.as_ref().and_then(|session| session.release).or(version);
+        inner.shown.version = release.filter(|release| *release != Release::current());
+        if release >= Some(OLDEST_AGENT) {
+            return Ok(());
+        }
+        if !std::mem::replace(&mut inner.shown.is_outdated, true) {
+            inner.shown.since = now;
+            inner.state.record_reconnect(now);
+            inner.is_save_due = true;
+        }
+        inner.shown.last_seen = Some(now);
+        inner.refused_at = clock::mono();
+        Err(Error::new(format!("it is older than {OLDEST_AGENT}")))
+    }
+
+    /// Lets an outdated agent count as away once it has stopped trying to connect.
+    pub fn check_outdated(&self) {
+        let mut inner = lock(&self.inner);
+        if inner.shown.is_outdated && clock::mono().since(inner.refused_at) >= board::AWAY_AFTER {
+            let now = self.manager.now();
+            let last_seen = inner.shown.last_seen.unwrap_or(now);
+            let reason = inner.shown.last_error.clone();
+            inner.state.record_disconnect(last_seen, now, &reason);
+            inner.shown.is_outdated = false;
+            inner.shown.since = now;
             inner.is_save_due = true;
             drop(inner);
             self.publish();

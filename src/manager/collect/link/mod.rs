@@ -35,7 +35,7 @@ use crate::base::units::Cidr;
 use crate::fleet::Contact;
 use crate::link::channel::{self, Channel, ChannelWriter};
 use crate::link::protocol::handshake::{self, Refusal};
-use crate::link::protocol::{self, EpochRange, Hello, IDLE_TIMEOUT_S, Message, Open};
+use crate::link::protocol::{self, EpochRange, Hello, IDLE_TIMEOUT_S, Message, Open, Release};
 use crate::model::key::{Key, Rights};
 use crate::model::line::LineSettings;
 use crate::model::{Epoch, Id, KeyId, Mono, Name, Revision, Wall};
@@ -120,6 +120,8 @@ struct Inner {
     session: Option<ActiveSession>,
     /// The recent refusals of other processes that connect as this agent.
     rivalry: Option<admission::Rivalry>,
+    /// When the agent was last refused for its release.
+    refused_at: Mono,
     /// When the agent's ID last changed.
     new_id_at: Option<Mono>,
     /// An incoming connection that the link's thread has not picked up yet.
@@ -131,6 +133,8 @@ struct ActiveSession {
     /// A clone of the connection's socket, or `None` in simulations.
     socket: Option<TcpStream>,
     instance: Id,
+    /// The release in the agent's hello.
+    release: Option<Release>,
     key: Option<KeyId>,
     last_keepalive: Mono,
     /// Why the session was ended, if it was.
@@ -393,6 +397,7 @@ impl Link {
         inner.session = Some(ActiveSession {
             socket,
             instance: hello.instance,
+            release: hello.release,
             key: key.map(Key::id),
             last_keepalive: clock::mono(),
             end_reason: None,

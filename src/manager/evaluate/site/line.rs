@@ -106,7 +106,7 @@ pub struct LineLink {
     /// When the agent lost its network, while that lasts.
     pub offline_since: Option<Wall>,
     pub is_lan_down: bool,
-    /// The agent's latest keepalive, with times on the manager's clock. Older agents send none.
+    /// The agent's latest keepalive, with times on the manager's clock.
     pub status: Option<LineStatus>,
     /// The public address from which the agent last connected.
     pub origin: Option<IpAddr>,
@@ -546,7 +546,7 @@ impl LineRecords {
         all.map(|quality| Ratio(quality.lost.min(quality.sent), quality.sent)).sum()
     }
 
-    /// Returns whether the agent records evidence about its line. Older agents don't.
+    /// Returns whether the records have evidence about the line. Those before 0.4.0 don't.
     pub fn has_evidence(&self) -> bool {
         !self.addresses.is_empty() || !self.recent.is_empty()
     }

@@ -639,7 +639,7 @@ fn power_cuts(histories: &[&SiteRecords], context: &SiteContext, now: Wall) -> S
 }
 
 /// Returns [`Cut::hidden_max`] for an outage of the LAN or the host that began at `at`. A failure that had
-/// lasted long enough for an alert by then counts on its own. Older agents keep their verdicts.
+/// lasted long enough for an alert by then counts on its own. Older records keep their verdicts.
 fn hidden_max(histories: &[&SiteRecords], at: Wall) -> Duration {
     let mut runs = histories.iter().flat_map(|records| &records.runs);
     if runs.any(|run| run.has_gateway_figures && run.first <= at) {

@@ -1,5 +1,5 @@
 //! Determines whether the target or the agent's network is to blame for an unanswered probe. This
-//! is only needed for older agents, whose records don't include the cause. Current agents determine
+//! is only needed for the records of early releases, which lack the cause. Current agents determine
 //! it themselves, in `probe::path`. The rule here must not change, so that old records keep their
 //! classification.
 //!

@@ -289,7 +289,7 @@ impl Report {
 
     /// Returns the packet loss of the line of the agent `site`.
     ///
-    /// Older agents don't measure their line. For them, this is the fraction of their connections
+    /// Records before 0.4.0 don't measure the line. For them, this is the fraction of connections
     /// that lost a packet, across all targets in the report.
     pub fn loss_at(&self, site: &Name) -> Ratio {
         let report = self.sites.iter().find(|report| report.name == *site);

@@ -232,18 +232,15 @@ impl AgentState {
     /// a session, in which case the estimate uses the clock offset that
     /// [`AgentState::record_hello`] has just measured.
     ///
-    /// The agent's clock offset is updated too. Does nothing if the uptime is neither reported nor
-    /// inferable.
+    /// The agent's clock offset is updated too.
     pub(crate) fn compare_clocks(
         &mut self,
-        (at, uptime): (Wall, Option<&HostUptime>),
+        (at, &HostUptime { ref boot, up_ms }): (Wall, &HostUptime),
         now: Wall,
         current: &EpochRange,
         is_first: bool,
     ) {
-        let uptime = uptime.cloned().or_else(|| self.infer_uptime(at, current.epoch));
-        let Some(HostUptime { boot, up_ms }) = uptime else { return };
-        let boot = boot_name(&boot, current.epoch);
+        let boot = boot_name(boot, current.epoch);
         let base_ms = diff_ms(at, Wall(up_ms));
 
         let previous_ms = self.booted_ms(&boot);
@@ -270,14 +267,6 @@ impl AgentState {
             ..ClockSetting::default()
         };
         self.record_measurement(measured, current.last + 1);
-    }
-
-    /// Infers the host's uptime for an older agent that doesn't report it. Assumes that the host's
-    /// clock has not been stepped since the agent's last `clock` record.
-    fn infer_uptime(&self, at: Wall, epoch: Epoch) -> Option<HostUptime> {
-        let set = self.clock_sets.iter().rfind(|set| set.epoch == epoch)?;
-        let ms = diff_ms(at, Wall(0)).saturating_sub(set.base_ms);
-        Some(HostUptime { boot: set.boot.clone(), up_ms: u64::try_from(ms).ok()? })
     }
 
     /// Returns how many milliseconds to add to `previous_ms`, the estimated boot time of the

@@ -25,8 +25,6 @@ struct Play {
     /// How far the manager's clock is ahead.
     manager_ahead: i64,
     connected: bool,
-    /// Whether the agent says how long its host is up.
-    says_up: bool,
     /// Records that the manager does not have yet, with their true times.
     waiting: Vec<(Epoch, Record, u64)>,
     /// The same for those that it has.
@@ -53,7 +51,6 @@ impl Play {
             seq: 0,
             manager_ahead: 0,
             connected: false,
-            says_up: true,
             waiting: Vec::new(),
             stored: Vec::new(),
             recorded: None,
@@ -184,10 +181,9 @@ impl Play {
 
     fn beat(&mut self, first: bool) {
         let current = EpochRange { epoch: Epoch(self.epoch), first: 1, last: self.seq };
-        let up = Some(self.up()).filter(|_| self.says_up);
         if self.connected {
             let (at, now) = (self.wall(), self.manager_now().offset_by(self.late));
-            self.state.compare_clocks((at, up.as_ref()), now, &current, first);
+            self.state.compare_clocks((at, &self.up()), now, &current, first);
         }
     }
 
@@ -227,14 +223,6 @@ impl Play {
 /// What happens to a machine, the largest error of its records' times in seconds, and how many of
 /// them are estimates.
 type Case = (&'static str, i64, fn(&mut Play), i64, usize);
-
-/// Cases in which an older agent says too little: it does not tell how long its host is up.
-const OLDER_FAIL: &[&str] = &[
-    "the same, and the next boot's records are lost",
-    "two such boots, the first ones of all",
-    "it drifts",
-    "the manager has no clock",
-];
 
 const DAYS_1970: i64 = -(START as i64);
 
@@ -587,18 +575,12 @@ const CASES: &[Case] = &[
 fn records_get_their_true_times() {
     let mut wrong = Vec::new();
     for (what, ahead, happens, most_s, estimates) in CASES {
-        let is_older_fine = !OLDER_FAIL.iter().any(|start| what.starts_with(start));
-        for says_up in [true, false].into_iter().take(1 + usize::from(is_older_fine)) {
-            let mut play = Play::new(*ahead);
-            play.says_up = says_up;
-            happens(&mut play);
-            let (worst, estimated) = play.worst();
-            let kept = play.state.clock_sets.len();
-            if worst.abs() > most_s * S || estimated != *estimates || kept > 310 {
-                wrong.push(format!(
-                    "{what} ({says_up}): {worst} ms, {estimated} estimates, {kept} entries"
-                ));
-            }
+        let mut play = Play::new(*ahead);
+        happens(&mut play);
+        let (worst, estimated) = play.worst();
+        let kept = play.state.clock_sets.len();
+        if worst.abs() > most_s * S || estimated != *estimates || kept > 310 {
+            wrong.push(format!("{what}: {worst} ms, {estimated} estimates, {kept} entries"));
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));

@@ -107,7 +107,9 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
 fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus, loss: Option<&SiteIncident<'_>>) {
     let state = if agent.line.state == LineState::Up { "up" } else { NOT_MEASURED };
     let heading = match agent.site_problem() {
-        _ if !agent.is_connected() => SiteProblem::NoContact.sentence(agent.place()),
+        _ if !agent.is_connected() && !agent.is_outdated() => {
+            SiteProblem::NoContact.sentence(agent.place())
+        }
         None | Some((SiteProblem::LostTarget, _)) => {
             capitalise(&describe_part(LossPlace::Line, agent.place(), state))
         }

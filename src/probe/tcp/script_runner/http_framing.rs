@@ -265,7 +265,6 @@ fn parse_number<N: std::str::FromStr>(digits: &[u8]) -> Option<N> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::script::preset::Preset;
     use crate::model::script::{StartTls, Step};
     use crate::probe::tcp::script_runner::tests::{expect, send, start, verdict};
     use crate::sys::clock::simulated::SeededRng;
@@ -423,10 +422,10 @@ mod tests {
         Step::Expect(expect(&[text]))
     }
 
-    /// The preset, with a text in the body.
+    /// A script that expects a page with a text in its body.
     fn page(body: &str) -> Vec<Step> {
-        let http = Preset { body: Some(body.to_string()), ..Preset::new("http") };
-        http.steps(&"h:80".parse().unwrap())
+        let status = start(&["HTTP/1.1 2", "HTTP/1.1 3", "HTTP/1.0 2", "HTTP/1.0 3"]);
+        vec![send(GET), status, Step::Expect(expect(&["\n\r\n", "\n\n"])), one(body)]
     }
 
     /// The verdict when each of these answers arrives as a whole, which has to be the same byte by byte.

@@ -180,7 +180,7 @@ fn received_bytes_are_limited_and_escaped_in_errors() {
 /// Runs a preset against a server that sends each reply in pieces of `piece_len` bytes whenever the
 /// script waits, and closes after the last. Returns "up", or the text of the failure.
 fn run_preset(preset: &Preset, replies: &[&[u8]], piece_len: usize) -> String {
-    let script = Script { steps: preset.steps(&"host:1".parse().unwrap()) };
+    let script = Script { steps: preset.steps() };
     let mut runner = ScriptRunner::new(&script, at(0), at(1000));
     let mut replies = replies.iter();
     let mut unread: &[u8] = replies.next().unwrap();
@@ -245,16 +245,6 @@ fn presets_accept_the_greetings_that_their_protocols_allow() {
             assert_eq!(verdict == "up", is_up, "{name} {:?}: {verdict}", escape(replies[0]));
         }
     }
-}
-
-#[test]
-fn an_http_status_needs_no_reason_phrase() {
-    let preset = Preset { status: vec!["200".parse().unwrap()], ..Preset::new("http") };
-    assert_eq!(run_preset(&preset, &[b"", b"HTTP/1.1 200\r\n\r\n"], 99), "up");
-    assert_eq!(
-        run_preset(&preset, &[b"", b"HTTP/1.1 204\r\n\r\n"], 99),
-        "returned 204, expected 200"
-    );
 }
 
 fn postgres_error_response(code: &str) -> Vec<u8> {

@@ -18,7 +18,7 @@ use crate::base::error::{Error, Result};
 use crate::base::text::truncate;
 use crate::base::units::{format_count, micros};
 use crate::link::channel::ChannelReader;
-use crate::link::protocol::{EpochRange, Message, Release, Status};
+use crate::link::protocol::{EpochRange, Message, Status};
 use crate::manager::store::clock_correction::Clocks;
 use crate::model::line::LineAddresses;
 use crate::model::record::{self, Record};
@@ -342,16 +342,17 @@ impl Intake {
             return Err(Error::new("the agent sent a keepalive without its status"));
         };
         let now = self.link.manager.now();
+        self.link.check_release(status.version, now)?;
         let is_replaced = self.link.is_replaced(status.revision.as_ref());
         let is_first = self.link.with(|inner| {
             let is_first = inner.apply_status(&status, is_replaced, now);
-            if let Some(current) = status.epochs.last() {
+            if let (Some(current), Some(uptime)) = (status.epochs.last(), &status.up) {
                 // An agent that was restored from a snapshot may report a lower sequence number
                 // than it has already sent. Raise the reported number to that of the last record
                 // that this manager evaluated.
                 let evaluated = inner.board_cursors.get(&current.epoch).copied().unwrap_or(0);
                 let current = EpochRange { last: current.last.max(evaluated), ..*current };
-                inner.state.compare_clocks((at, status.up.as_ref()), now, &current, is_first);
+                inner.state.compare_clocks((at, uptime), now, &current, is_first);
             }
             for fork in &status.forks {
                 inner.state.record_fork(fork);
@@ -428,6 +429,7 @@ impl Inner {
         if is_first {
             self.shown.since = now;
             self.shown.last_error.clear();
+            self.shown.is_outdated = false;
             self.shown.backlog_end = status.epochs.last().map(|run| (run.epoch, run.last));
             self.backlog.end = self.shown.backlog_end;
             self.state.record_reconnect(now);
@@ -450,7 +452,6 @@ impl Inner {
         self.shown.line = status.line.as_deref().copied();
         self.shown.unresolved = status.unresolved;
         self.shown.stale.clone_from(&status.stale);
-        self.shown.version = status.version.filter(|version| *version != Release::current());
         is_first
     }
 }

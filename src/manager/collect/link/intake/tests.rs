@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use super::*;
-use crate::link::protocol::{Cursor, EPOCHS_MAX, EpochRange, Fork, Hello, Role};
+use crate::link::protocol::{Cursor, EPOCHS_MAX, EpochRange, Fork, Hello, Release, Role};
 use crate::manager::collect::link::store::resume::UNLISTED_MAX;
 use crate::manager::command::audit::{self, AgentAudit};
 use crate::manager::evaluate::clock_step::{ClockAge, ClockStep};
@@ -621,7 +621,7 @@ fn while_a_sync_takes_long_new_results_count_at_once_and_are_acknowledged_later(
     disk::took();
     let mut acknowledged = Vec::new();
     for seq in 1..=160 {
-        time::set_mono(Mono(seq * 100_000));
+        time::set_mono(Mono(seq * 50_000));
         send(&mut session, seq);
         session.settle().unwrap();
         assert_eq!(
@@ -637,8 +637,9 @@ fn while_a_sync_takes_long_new_results_count_at_once_and_are_acknowledged_later(
             _ => None,
         }));
     }
-    // For an agent without window probes, a sync begins once there are 8 KiB, and takes two seconds.
-    assert_eq!(acknowledged, [(71, 51), (123, 103)]);
+    // A sync begins once there are 8 KiB, and takes the two seconds in which 40 more records arrive.
+    let lags = Vec::from_iter(acknowledged.iter().map(|(seq, last)| seq - last));
+    assert_eq!(lags, [40, 40]);
 }
 
 #[test]
@@ -736,5 +737,58 @@ fn only_a_window_probe_is_answered_without_a_sync() {
             _ => None,
         });
         assert_eq!(answer, Some(synced));
+    }
+}
+
+/// Connects as an agent whose release is only in its keepalive, and returns the session if it is accepted.
+fn connect_as(manager: &SimManager, version: Option<Release>) -> Option<SimLink> {
+    let hello = Hello { release: None, ..hello("greedy", 7) };
+    let mut session = manager.begin(&hello.name, &hello).unwrap();
+    let epochs = vec![EpochRange { epoch: Epoch(1), first: 1, last: 0 }];
+    let status = Some(Status { epochs, version, ..Status::default() });
+    let Err(error) = say(&mut session, &Message::Beat { at: Wall(0), status }) else {
+        return Some(session);
+    };
+    assert_eq!(session.say(), "");
+    session.link.record_disconnect(&error.to_string());
+    None
+}
+
+#[test]
+fn only_agents_before_0_7_are_refused() {
+    for (version, is_served) in [
+        (None, false),
+        (Some(Release(0, 6, 9)), false),
+        (Some(Release(0, 7, 0)), true),
+        (Some(Release(0, 10, 0)), true),
+    ] {
+        let (_time, _disk) = (time::start(1), disk::start());
+        assert_eq!(connect_as(&manager(u64::MAX), version).is_some(), is_served, "{version:?}");
+    }
+}
+
+#[test]
+fn a_refused_agent_is_announced_once_and_is_away_only_after_it_stops_trying() {
+    for (is_upgraded, ending) in [(true, "works again"), (false, "no contact")] {
+        let (_time, _disk) = (time::start(1), disk::start());
+        let mut manager = manager_of(r#"{"name":"greedy","address":"127.0.0.1:1"}"#, u64::MAX);
+        let link = begin(&manager, "greedy", 7).link;
+        for second in 1..400 {
+            time::set_mono(Mono(second * 1_000_000));
+            if second % 15 == 1 && second < 300 {
+                assert!(connect_as(&manager, Some(Release(0, 6, 0))).is_none());
+            } else if second == 320 && is_upgraded {
+                assert!(connect_as(&manager, Some(Release(0, 12, 0))).is_some());
+            }
+            link.check_outdated();
+            link.update_absences();
+            manager.turn(|_| Ok(()));
+        }
+        let events = link.manager.board().events_after(0);
+        let texts = Vec::from_iter(events.iter().filter(|event| event.text.contains("greedy")));
+        assert_eq!(texts.len(), 2, "{texts:?}");
+        assert!(texts[0].text.contains("needs an upgrade"), "{texts:?}");
+        assert!(texts[1].text.contains(ending), "{texts:?}");
+        assert_eq!(link.state().is_away(), !is_upgraded);
     }
 }
