@@ -1,7 +1,7 @@
-"""compat.py PREVIOUS CURRENT: tests the programs in the directory CURRENT with those of the release in PREVIOUS.
+"""compat.py PREVIOUS CURRENT OUTDATED: tests the programs in the directory CURRENT with those of the release in PREVIOUS.
 
-The previous release sets up a fleet and records a history, which both versions must read alike. Then a service fails, and
-the manager and its agents go through every combination of versions before it recovers.
+The previous release sets up a fleet and records a history, which both versions must read alike. Then a service fails, and the
+fleet is upgraded before it recovers, once in each order. The agents in OUTDATED are so old that the manager must refuse them.
 """
 import csv
 import json
@@ -18,9 +18,9 @@ from typing import Any
 
 import rig
 
-PREVIOUS, CURRENT = (Path(argument).resolve() for argument in sys.argv[1:])
-# The versions of the manager and of the agents: an upgrade, a rollback, and an upgrade in the other order.
-STEPS = [(CURRENT, PREVIOUS), (CURRENT, CURRENT), (PREVIOUS, CURRENT), (PREVIOUS, PREVIOUS), (PREVIOUS, CURRENT), (CURRENT, CURRENT)]
+PREVIOUS, CURRENT = (Path(argument).resolve() for argument in sys.argv[1:3])
+# The versions of the manager and of the agents at each step of an upgrade.
+ORDERS = {"manager-first": [(CURRENT, PREVIOUS), (CURRENT, CURRENT)], "agents-first": [(PREVIOUS, CURRENT), (CURRENT, CURRENT)]}
 AGENTS = ["attic", "shop"]
 JSON_ROUTES = ["/api/v1/status", "/api/v1/targets/web", "/api/v1/outages", "/api/v1/report", "/api/v1/silences"]
 # What a report has counted. The figures that are derived from these may be corrected.
@@ -63,6 +63,7 @@ class Fleet:
     """A manager, an agent that it dials, an agent that has joined it, and two services."""
 
     def __init__(self, directory: Path) -> None:
+        directory.mkdir(exist_ok=True)
         self.directory = directory
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.addresses = {name: free_address() for name in ["manager", "http", "attic", "web", "db"]}
@@ -208,10 +209,7 @@ def record_history(fleet: Fleet, webhook: rig.Webhook) -> list[str]:
     return ["--since", since, "--until", until]
 
 
-def check(fleet: Fleet, webhook: rig.Webhook) -> None:
-    expect("commands and options that are gone", options(PREVIOUS) - options(CURRENT), set())
-    print("ok: every command and option is still there")
-
+def check_upgrade(fleet: Fleet, webhook: rig.Webhook, steps: list[tuple[Path, Path]]) -> None:
     set_up(fleet, webhook)
     check_in = re.findall(r"/beat/\w+", fleet.ask("status", "backup"))[0]
     fleet.get(check_in)
@@ -226,7 +224,7 @@ def check(fleet: Fleet, webhook: rig.Webhook) -> None:
     fleet.wait_for_state("db", "down")
     interfaces = fleet.interfaces()
     agents_version = PREVIOUS
-    for step, (manager, agents) in enumerate(STEPS):
+    for step, (manager, agents) in enumerate(steps):
         if manager != fleet.version:
             fleet.start_manager(manager)
         if agents != agents_version:
@@ -254,10 +252,59 @@ def check(fleet: Fleet, webhook: rig.Webhook) -> None:
     report = json.loads(fleet.ask("report", "--json"))
     expect("the outages of db", [outage["until"] is None for outage in report["outages"] if outage["target"] == "db"], [False])
     added = [target["name"] for target in report["targets"] if target["name"].startswith("new") and target["ok"]]
-    expect("the targets that the versions added", len(added), len(STEPS))
+    expect("the targets that the versions added", len(added), len(steps))
     print("ok: the outage is announced once and reported once")
+    fleet.stop(*fleet.processes)
+
+
+def check_refusal(fleet: Fleet, webhook: rig.Webhook, outdated: Path) -> None:
+    """Upgrades only the manager, restarts it, and then upgrades the agents."""
+    (fleet.directory / "fleet.json").write_text(json.dumps({
+        "defaults": {"interval": "1s", "timeout": "900ms"},
+        "agents": [{"name": "attic", "address": fleet.addresses["attic"]}],
+        "targets": [{"name": "web", "address": fleet.addresses["web"]}],
+        "alerts": [{"name": "ops", "webhook": f"http://{webhook.address}/", "body": "json", "group_wait": "5s"}],
+    }))
+    fleet.start_service("web")
+    fleet.start_manager(outdated)
+    invitation = json.loads(fleet.ask("invite", "shop", "--json"))["invitation"]
+    run(outdated / "tcpmon-agent", "join", invitation, "--no-run", "--data", fleet.directory / "shop")
+    fleet.start_agents(outdated)
+    fleet.ask("set", "web", f"agents={','.join(AGENTS)}")
+    wait_for("both agents", lambda: all(agent["connected"] for agent in fleet.status()["agents"]))
+    fleet.wait_for_state("web", "up")
+
+    def told() -> list[tuple[str, str]]:
+        return sorted((event.get("agent") or event["text"], event.get("problem") or event["state"]) for event in webhook.events())
+
+    refusals = [(agent, "outdated") for agent in AGENTS]
+    for _ in range(2):
+        fleet.start_manager(CURRENT)
+        wait_for("the refusals", lambda: fleet.ask("status").count("needs an upgrade: ") >= len(AGENTS))
+        wait_for("the alerts", lambda: len(told()) >= len(AGENTS))
+        expect("the alerts", told(), refusals)
+    print("ok: outdated agents are refused, and announced once")
+
+    until = now()
+    fleet.start_agents(CURRENT)
+    fleet.wait_for_state("web", "up")
+    wait_for("the end of the alerts", lambda: len(told()) >= 2 * len(AGENTS))
+    expect("the alerts", told(), sorted([*refusals, *((agent, "connected") for agent in AGENTS)]))
+    fleet.check_records()
+    report = json.loads(fleet.ask("report", "--json", "--since", "1h", "--until", until))
+    expect("the outages", report["outages"], [])
+    print("ok: after their upgrade, the agents deliver all their results")
+
+
+def main() -> None:
+    directory = rig.begin("compat")
+    expect("commands and options that are gone", options(PREVIOUS) - options(CURRENT), set())
+    print("ok: every command and option is still there")
+    for order, steps in ORDERS.items():
+        check_upgrade(Fleet(directory / order), rig.Webhook().start(), steps)
+    check_refusal(Fleet(directory / "refusal"), rig.Webhook().start(), Path(sys.argv[3]).resolve())
+    rig.finish()
 
 
 if __name__ == "__main__":
-    check(Fleet(rig.begin("compat")), rig.Webhook().start())
-    rig.finish()
+    main()

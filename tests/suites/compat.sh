@@ -1,23 +1,25 @@
 #!/bin/sh
-# Builds the previous release from git, and tests its inputs, its data, mixed versions, an upgrade and a rollback
+# Builds the previous release from git, and tests its inputs, its data, an upgrade in either order, and the refusal of 0.6.0
 # Needs: root namespaces mounts iproute2 git python3
-# ARGS=VERSION tests only the inputs, with that release.
 set -eu
 
 cd "$(dirname "$0")/../.."
 current=$(make -s programs)
-commit=$(sh tests/release.sh "$@")
 
-source=$PWD/target/previous/$commit
-if [ ! -x "$source/target/debug/tcpmon-manager" ]; then
-    mkdir -p "$source"
-    git archive "$commit" | tar -x -C "$source"
-    # The programs do little work here, so optimising them would only take time.
-    (cd "$source" && CARGO_PROFILE_DEV_DEBUG=0 cargo build --quiet --bins --target-dir target)
-fi
-
-compare() {
-    sh tests/isolate.sh python3 -B "tests/suites/$1" "$source/target/debug" "$current"
+# Prints the directory with the programs of a release, by default those of the latest one.
+build() {
+    commit=$(sh tests/release.sh "$@") || exit
+    source=$PWD/target/previous/$commit
+    if [ ! -x "$source/target/debug/tcpmon-manager" ]; then
+        mkdir -p "$source"
+        git archive "$commit" | tar -x -C "$source"
+        # The programs do little work here, so optimising them would only take time.
+        (cd "$source" && CARGO_PROFILE_DEV_DEBUG=0 cargo build --quiet --bins --target-dir target) || exit
+    fi
+    echo "$source/target/debug"
 }
-compare compat_inputs.py
-[ $# -gt 0 ] || compare compat.py
+previous=$(build)
+outdated=$(build 0.6.0)
+
+sh tests/isolate.sh python3 -B tests/suites/compat_inputs.py "$previous" "$current"
+sh tests/isolate.sh python3 -B tests/suites/compat.py "$previous" "$current" "$outdated"

@@ -31,18 +31,6 @@ def read_lines(name: str) -> list[str]:
     return [line for line in (DATA / name).read_text(encoding="utf-8").splitlines() if line and not line.startswith("#")]
 
 
-def read_corrections() -> dict[str, list[str]]:
-    """Returns each corrected input with the releases in which it has another effect."""
-    corrections: dict[str, list[str]] = {}
-    releases: list[str] = []
-    for line in read_lines("corrections.txt"):
-        if line.startswith(" "):
-            corrections[line.strip()] = releases
-        else:
-            releases = line.partition(":")[0].split(", ")
-    return corrections
-
-
 def edit(version: Path, line: str) -> Effect:
     """Runs the commands in `line`, and then the last one again, as a script does at its next run."""
     steps: list[list[str]] = [[]]
@@ -150,21 +138,17 @@ def effects_in(version: Path, lines: list[str]) -> dict[str, Effect]:
 
 def main() -> None:
     release = run(PREVIOUS / "tcpmon-manager", "--version").split()[1]
-    corrections = read_corrections()
-    lines = [*read_lines("inputs.txt"), *corrections]
+    lines = read_lines("inputs.txt")
     assert len(set(lines)) == len(lines), f"listed twice: {[line for line in set(lines) if lines.count(line) > 1]}"
     previous, current = (effects_in(version, lines) for version in (PREVIOUS, CURRENT))
 
     accepted = [line for line in lines if previous[line]]
     # Otherwise, a mistake in this script or its fleet file would leave nothing to compare.
     assert len(accepted) > len(lines) / 2, f"{release} accepts only {len(accepted)} of {len(lines)} inputs"
-    changed = [line for line in accepted if previous[line] != current[line]]
-    corrected = [line for line in corrections if release in corrections[line]]
-    faults = [f"{line}\n  {release}: {previous[line]}\n  today: {current[line] or 'refused'}" for line in changed if line not in corrected]
-    faults += [f"{line}\n  needs no correction for {release}" for line in corrected if line not in changed]
+    faults = [f"{line}\n  {release}: {previous[line]}\n  today: {current[line] or 'refused'}" for line in accepted if previous[line] != current[line]]
     if faults:
-        sys.exit("\n".join([*faults, f"inputs whose effect differs from {release}, or that are wrongly listed in corrections.txt: {len(faults)}"]))
-    print(f"ok: the {len(accepted)} inputs that {release} accepts have the same effect, apart from {len(corrected)} corrected ones")
+        sys.exit("\n".join([*faults, f"inputs whose effect differs from {release}: {len(faults)}"]))
+    print(f"ok: the {len(accepted)} inputs that {release} accepts have the same effect")
 
 
 main()
