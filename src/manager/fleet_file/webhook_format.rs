@@ -65,8 +65,8 @@ pub fn advise(old: Option<&AlertRule>, rule: &AlertRule, base: &Path) -> Option<
         }
         Err(obstacle) => format!("that format can't be used, because {obstacle}"),
     };
-    let service = expected.name()?;
-    Some(Advice::Hint(format!("{name} {verb} {current}, but its URL is for {service}; {remedy}")))
+
+    Some(Advice::Hint(format!("{name} {verb} {current}, but its URL is for {expected}; {remedy}")))
 }
 
 /// Returns a warning if `rule` has no `body`, and so sends JSON to a service with a format of its own.

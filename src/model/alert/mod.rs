@@ -104,12 +104,13 @@ pub enum PayloadFormat {
     Telegram,
     PagerDuty,
     Alertmanager,
-    /// A template whose `{{placeholders}}` are replaced with values from the message. The texts
-    /// `gotify` and `pushover` stand for the built-in formats of those services.
+    Gotify,
+    Pushover,
+    /// A template whose `{{placeholders}}` are replaced with values from the message.
     Template(String),
 }
 
-static FORMS: [(&str, PayloadFormat); 8] = [
+static FORMS: [(&str, PayloadFormat); 10] = [
     ("json", PayloadFormat::Json),
     ("slack", PayloadFormat::Slack),
     ("ntfy", PayloadFormat::Ntfy),
@@ -118,6 +119,8 @@ static FORMS: [(&str, PayloadFormat); 8] = [
     ("telegram", PayloadFormat::Telegram),
     ("pagerduty", PayloadFormat::PagerDuty),
     ("alertmanager", PayloadFormat::Alertmanager),
+    ("gotify", PayloadFormat::Gotify),
+    ("pushover", PayloadFormat::Pushover),
 ];
 
 const OLDER_TEAMS_DOMAIN: &str = ".logic.azure.com";
@@ -132,8 +135,13 @@ impl PayloadFormat {
         if host.ends_with(OLDER_TEAMS_DOMAIN) {
             return PayloadFormat::Teams;
         }
-        let form = FORMS.iter().find(|(word, _)| host.contains(word));
-        form.map(|(_, form)| form.clone()).unwrap_or_default()
+        match FORMS.iter().find(|(word, _)| host.contains(word)) {
+            // Other hosts with these words in their names are bridges, which take JSON.
+            None | Some((_, PayloadFormat::Gotify | PayloadFormat::Pushover)) => {
+                PayloadFormat::Json
+            }
+            Some((_, format)) => format.clone(),
+        }
     }
 
     /// Checks that `url` has the path and parameters that the service requires. The error names the
@@ -178,11 +186,7 @@ impl FromStr for PayloadFormat {
 
 impl fmt::Display for PayloadFormat {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let PayloadFormat::Template(text) = self {
-            return f.write_str(text);
-        }
-        let built_in = FORMS.iter().find(|(_, form)| form == self);
-        f.write_str(built_in.map_or("", |(name, _)| name))
+        f.write_str(self.name().or(self.template()).unwrap_or_default())
     }
 }
 

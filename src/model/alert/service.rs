@@ -3,10 +3,6 @@
 use super::{FORMS, PayloadFormat};
 use crate::base::units::HttpUrl;
 
-/// The built-in formats without a variant in [`PayloadFormat`], whose released shape can't gain any.
-/// Each is a `Template` that consists of its name. A real template always has a placeholder.
-const ADDED_FORMS: [&str; 2] = [PayloadFormat::GOTIFY, PayloadFormat::PUSHOVER];
-
 /// The templates that 0.7.0 wrote into fleet files for Gotify and Pushover.
 const GENERATED_TEMPLATES: [&str; 2] = [
     r#"{ "title": "{{manager}}: {{subject}}", "message": "{{text}}", "priority": 8 }"#,
@@ -30,9 +26,6 @@ const DOMAINS: [(&str, &str); 8] = [
 const FIRST_LABELS: [&str; 2] = ["ntfy", "gotify"];
 
 impl PayloadFormat {
-    pub const GOTIFY: &str = "gotify";
-    pub const PUSHOVER: &str = "pushover";
-
     /// Returns the format of the service at `url`, if the host leaves no doubt about it.
     pub fn of_service(url: &HttpUrl) -> Option<PayloadFormat> {
         let host = url.address.host.to_string().to_ascii_lowercase();
@@ -47,26 +40,23 @@ impl PayloadFormat {
 
     /// Returns the names of all built-in formats.
     pub fn names() -> Vec<&'static str> {
-        FORMS.iter().map(|(name, _)| *name).chain(ADDED_FORMS).collect()
+        FORMS.iter().map(|(name, _)| *name).collect()
     }
 
     /// Returns the built-in format called `name`.
     pub(super) fn named(name: &str) -> Option<PayloadFormat> {
-        if ADDED_FORMS.contains(&name) {
-            return Some(PayloadFormat::Template(name.to_string()));
-        }
         FORMS.iter().find(|(word, _)| *word == name).map(|(_, form)| form.clone())
     }
 
     /// Returns the name of a built-in format, or `None` for a template.
-    pub fn name(&self) -> Option<String> {
-        self.template().is_none().then(|| self.to_string())
+    pub fn name(&self) -> Option<&'static str> {
+        FORMS.iter().find(|(_, format)| format == self).map(|(name, _)| *name)
     }
 
     /// Returns the text of a template, or `None` for a built-in format.
     pub fn template(&self) -> Option<&str> {
         match self {
-            PayloadFormat::Template(text) if !ADDED_FORMS.contains(&text.as_str()) => Some(text),
+            PayloadFormat::Template(text) => Some(text),
             _ => None,
         }
     }
@@ -101,7 +91,7 @@ mod tests {
             ("prod-1.westeurope.logic.azure.com/workflows/a", None),
         ] {
             let format = PayloadFormat::of_service(&format!("https://{url}").parse().unwrap());
-            assert_eq!(format.and_then(|format| format.name()).as_deref(), expected, "{url}");
+            assert_eq!(format.and_then(|format| format.name()), expected, "{url}");
         }
     }
 

@@ -145,12 +145,10 @@ fn matrix_transaction(url: &HttpUrl, message: &Notification) -> Option<HttpUrl> 
 /// 410 is permanent for every service (RFC 9110, section 15.5.11). Other codes may be temporary,
 /// for example while a server restarts behind a proxy.
 fn refusals(format: &PayloadFormat, url: &HttpUrl) -> PermanentStatuses {
-    let has_pushover_body =
-        matches!(format, PayloadFormat::Template(name) if name == PayloadFormat::PUSHOVER);
     match format {
         // Pushover blocks clients that repeat a request after any 4xx status, including the 429
         // for an exhausted monthly quota (see "Being Friendly to our API" in its documentation).
-        _ if has_pushover_body || is_pushover(url) => {
+        _ if *format == PayloadFormat::Pushover || is_pushover(url) => {
             PermanentStatuses { content: &[400, 413], everything: &CLIENT_ERRORS }
         }
         // Don't retry after these status codes, because Discord restricts clients that repeat

@@ -183,10 +183,8 @@ pub fn build_requests(
             bodies.map(|body| prepend_fields(&fields, &body)).collect()
         }
         PayloadFormat::Alertmanager => vec![alertmanager(message)],
-        PayloadFormat::Template(name) if name == PayloadFormat::GOTIFY => {
-            vec![gotify(message, &url)]
-        }
-        PayloadFormat::Template(name) if name == PayloadFormat::PUSHOVER => {
+        PayloadFormat::Gotify => vec![gotify(message, &url)],
+        PayloadFormat::Pushover => {
             let body = pushover(message, &url);
             // With `html`, Pushover would read untrusted text as markup.
             let fields = take_query_as_fields(&mut url, &["message", "priority", "html"]);

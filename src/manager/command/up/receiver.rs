@@ -72,10 +72,10 @@ impl Webhook {
     /// Returns a name for a new receiver: that of its service, with a number if that is taken.
     fn unused_name(&self, fleet: &Fleet) -> String {
         let service = self.format.name().filter(|_| self.format != PayloadFormat::Json);
-        let service = service.unwrap_or_else(|| "webhook".to_string());
+        let service = service.unwrap_or("webhook");
         let taken = fleet.names(Section::Alert);
         let numbered = (2..).map(|number| format!("{service}-{number}"));
-        let mut names = [service.clone()].into_iter().chain(numbered);
+        let mut names = [service.to_string()].into_iter().chain(numbered);
         names.find(|name| !taken.contains(name)).expect("the numbers don't run out")
     }
 }
