@@ -154,8 +154,8 @@ fn probe_once(request: ProbeRequest<'_>) -> Result<(Sample, Option<OpenConnectio
     match &target.kind {
         CheckKind::Tcp => tcp::probe_once(resolver, reach, target, retries, due),
         CheckKind::Http(check) => {
-            let result = probe::http::probe_once(request, check)?;
-            Ok((result.sample, result.connection))
+            let (outcome, connection) = probe::http::probe_once(request, check)?;
+            Ok((outcome.sample, connection))
         }
         _ => Ok((probe::run(request)?.sample, None)),
     }

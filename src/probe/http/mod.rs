@@ -40,50 +40,43 @@ pub(super) fn run(request: ProbeRequest<'_>, check: &HttpCheck) -> Result<ProbeO
     let mut note = None;
     let ProbeRequest { resolver, target, due, .. } = request;
     let (sample, connection) = tcp::repeat_if_moved(resolver, target, due, &mut |due| {
-        let result = probe_once(ProbeRequest { due, ..request }, check)?;
-        note = result.note;
-        Ok((result.sample, result.connection))
+        let (outcome, connection) = probe_once(ProbeRequest { due, ..request }, check)?;
+        note = outcome.note;
+        Ok((outcome.sample, connection))
     })?;
     Ok(ProbeOutcome { sample: tcp::finish(request, sample, connection), note })
 }
 
-/// The result of [`probe_once`].
-pub struct HttpResult {
-    pub sample: Sample,
-    /// A note that explains why a redirect was not followed, if the probe succeeded without
-    /// following it.
-    note: Option<String>,
-    /// The last connection, which the caller must close.
-    pub connection: Option<OpenConnection>,
-}
-
-/// Probes the target at its current addresses, and returns within its timeout.
+/// Probes the target at its current addresses, and returns within its timeout. The caller must close the
+/// last connection.
 ///
 /// # Errors
 ///
 /// Fails only if this host is out of file descriptors or memory.
-pub fn probe_once(request: ProbeRequest<'_>, check: &HttpCheck) -> Result<HttpResult, String> {
+pub fn probe_once(
+    request: ProbeRequest<'_>,
+    check: &HttpCheck,
+) -> Result<(ProbeOutcome, Option<OpenConnection>), String> {
     let ProbeRequest { resolver, reach, target, retries, due, .. } = request;
     if let Some(reason) = &check.disabled {
-        return Ok(HttpResult { sample: disabled(request, reason), note: None, connection: None });
+        return Ok((ProbeOutcome { sample: disabled(request, reason), note: None }, None));
     }
 
     let deadline = clock::mono().after(target.timeout);
-    let (sample, connection) = tcp::probe_once(resolver, reach, target, retries, due)?;
-    let mut result = HttpResult { sample, note: None, connection };
-    if !result.sample.ok() {
-        return Ok(result);
+    let (mut sample, mut connection) = tcp::probe_once(resolver, reach, target, retries, due)?;
+    let mut note = None;
+    if sample.ok() {
+        let connected_us = sample.us;
+        let navigation = Navigation::new(target, check);
+        let mut chain = Chain { request, check, deadline, navigation, body: None };
+        let verdict = chain.follow(&mut sample, &mut connection)?;
+        sample.phases.matched = verdict.is_ok().then_some(sample.us - connected_us);
+        match verdict {
+            Ok(caveat) => note = caveat,
+            Err(failure) => sample.failure = Some(failure),
+        }
     }
-
-    let connected_us = result.sample.us;
-    let navigation = Navigation::new(target, check);
-    let verdict = Chain { request, check, deadline, navigation, body: None }.follow(&mut result)?;
-    result.sample.phases.matched = verdict.is_ok().then_some(result.sample.us - connected_us);
-    match verdict {
-        Ok(note) => result.note = note,
-        Err(failure) => result.sample.failure = Some(failure),
-    }
-    Ok(result)
+    Ok((ProbeOutcome { sample, note }, connection))
 }
 
 /// Returns the probe result for an HTTP check that is disabled for the given reason.
@@ -109,22 +102,26 @@ struct Chain<'a> {
 
 impl Chain<'_> {
     /// Sends requests and follows redirects until the check passes or fails, starting on the
-    /// connection in `result`. The requests' durations are added to the sample, excluding the time
+    /// open `connection`. The requests' durations are added to the sample, excluding the time
     /// spent closing connections.
-    fn follow(&mut self, result: &mut HttpResult) -> Result<Verdict, String> {
-        while let Some(open) = &mut result.connection {
+    fn follow(
+        &mut self,
+        sample: &mut Sample,
+        connection: &mut Option<OpenConnection>,
+    ) -> Result<Verdict, String> {
+        while let Some(open) = connection {
             let began = clock::mono();
-            let next = self.fetch(open, began, &mut result.sample.phases.first_byte);
+            let next = self.fetch(open, began, &mut sample.phases.first_byte);
             if let Some(resource) = self.request.allowance.shortage() {
                 return Err(resource.to_string());
             }
-            result.sample.us += micros(clock::mono().since(began));
+            sample.us += micros(clock::mono().since(began));
             let body = self.body.take().unwrap_or_default();
             if let Next::Finish(verdict) = next {
                 body.plan_close(open);
                 return Ok(verdict);
             }
-            if let Some(verdict) = self.reconnect(result)? {
+            if let Some(verdict) = self.reconnect(sample, connection)? {
                 return Ok(verdict);
             }
         }
@@ -193,12 +190,16 @@ impl Chain<'_> {
         }
     }
 
-    /// Replaces the connection in `result` with a connection to the current URL. Returns `None` on
+    /// Replaces `connection` with one to the current URL. Returns `None` on
     /// success, or the check's final verdict if the connection can't be made.
-    fn reconnect(&self, result: &mut HttpResult) -> Result<Option<Verdict>, String> {
+    fn reconnect(
+        &self,
+        sample: &mut Sample,
+        connection: &mut Option<OpenConnection>,
+    ) -> Result<Option<Verdict>, String> {
         let ProbeRequest { resolver, reach, target, retries, .. } = self.request;
         let mut certificate = Vec::new();
-        if let Some(mut previous) = result.connection.take() {
+        if let Some(mut previous) = connection.take() {
             certificate = std::mem::take(&mut previous.connection.certificate);
             // Close the previous connection first, because some devices serve only one client at a
             // time.
@@ -208,26 +209,26 @@ impl Chain<'_> {
 
         let now = clock::mono();
         let hop = self.hop_target(self.deadline.since(now));
-        let (sample, connection) = tcp::probe_once(resolver, reach, &hop, retries, now)?;
-        result.sample.us += sample.us;
-        result.sample.phases.tls = result.sample.phases.tls.or(sample.phases.tls);
-        result.connection = connection;
-        match sample.tls.filter(|tls| is_worse(tls, result.sample.tls.as_deref())) {
+        let (hop_sample, next) = tcp::probe_once(resolver, reach, &hop, retries, now)?;
+        sample.us += hop_sample.us;
+        sample.phases.tls = sample.phases.tls.or(hop_sample.phases.tls);
+        *connection = next;
+        match hop_sample.tls.filter(|tls| is_worse(tls, sample.tls.as_deref())) {
             Some(mut tls) => {
                 if let Some(certificate) = &mut tls.certificate {
                     certificate.redirect = Some(self.navigation.describe_server());
                 }
-                result.sample.tls = Some(tls);
+                sample.tls = Some(tls);
             }
             None => {
-                if let Some(open) = &mut result.connection {
+                if let Some(open) = connection {
                     // Callers expect the connection to hold the certificate that the sample describes.
                     open.connection.certificate = certificate;
                 }
             }
         }
 
-        let Some(mut failure) = sample.failure else {
+        let Some(mut failure) = hop_sample.failure else {
             return Ok(None);
         };
         if hop.address.host != target.address.host {

@@ -28,7 +28,7 @@ use crate::net::dial::{dial, failure_kind_of};
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
 use crate::net::tls::Offer;
-use crate::probe::tcp::script_runner::{RunnerStep, ScriptRunner, with_address};
+use crate::probe::tcp::script_runner::{RunnerStep, ScriptError, ScriptRunner};
 use crate::sys::clock;
 use open_connection::close_unused;
 
@@ -262,7 +262,7 @@ fn check(
         Want::Open if target.script.steps.is_empty() => None,
         Want::Open => run_script(&mut connection, target, deadline, sample)
             .err()
-            .map(|failure| with_address(address, failure)),
+            .map(|error| error.with_address(address)),
         want => {
             let text = format!("connect to {address}: open, expected {want}");
             Some(Failure { why: FailureKind::Mismatch, text })
@@ -288,7 +288,7 @@ fn run_script(
     target: &Target,
     deadline: Mono,
     sample: &mut Sample,
-) -> Result<(), Failure> {
+) -> Result<(), ScriptError> {
     // When the connection was established or the TLS handshake ended. Later phases are measured
     // from this time.
     let mut established = clock::mono();
@@ -327,7 +327,7 @@ fn run_script(
                     if works_without_script && failure.why == FailureKind::Unsupported {
                         failure.text += "; to check only its certificate, set script= tls=true";
                     }
-                    return Err(failure);
+                    return Err(failure.into());
                 }
             }
             RunnerStep::Read { until } => {
@@ -383,7 +383,10 @@ fn send(
 
 /// Performs one read, and passes any data or the end of the stream to `runner`. Returns whether any
 /// data arrived.
-fn receive(connection: &mut Connection, runner: &mut ScriptRunner<'_>) -> Result<bool, Failure> {
+fn receive(
+    connection: &mut Connection,
+    runner: &mut ScriptRunner<'_>,
+) -> Result<bool, ScriptError> {
     match connection.receive() {
         Ok(bytes) if bytes.is_empty() => {
             runner.record_closed();
@@ -401,9 +404,11 @@ fn receive(connection: &mut Connection, runner: &mut ScriptRunner<'_>) -> Result
             // If the server sent an unexpected reply before the connection failed, report that
             // reply. It is more informative than the I/O error.
             match runner.next(clock::mono()) {
-                Err(failure) if failure.why == FailureKind::Mismatch => Err(failure),
-                _ => Err(io_failure("read", &error)),
+                Err(ScriptError::Failed(failure)) if failure.why != FailureKind::Mismatch => {}
+                Err(mismatch) => return Err(mismatch),
+                Ok(_) => {}
             }
+            Err(io_failure("read", &error).into())
         }
     }
 }

@@ -17,10 +17,6 @@ use http_framing::ResponseDecoder;
 
 /// Maximum number of bytes of an unexpected response to quote in an error message.
 const SHOWN_BYTES_MAX: usize = 80;
-/// The first word of failure messages such as `returned 502 Bad Gateway`. When [`with_address`]
-/// prepends the server's address to these messages, it omits the usual colon so that the result
-/// reads as a sentence.
-const RETURNED: &str = "returned";
 
 /// The action that the caller must perform next.
 #[derive(Debug, PartialEq, Eq)]
@@ -35,6 +31,32 @@ pub enum RunnerStep<'s> {
         until: Mono,
     },
     Done,
+}
+
+/// The reason why a script failed.
+#[derive(Debug, PartialEq, Eq)]
+pub enum ScriptError {
+    /// The server returned this error of its protocol, such as `502 Bad Gateway`.
+    Returned(String),
+    Failed(Failure),
+}
+
+impl From<Failure> for ScriptError {
+    fn from(failure: Failure) -> ScriptError {
+        ScriptError::Failed(failure)
+    }
+}
+
+impl ScriptError {
+    /// Returns the failure with the server's address, as in `photos:443 returned 502 Bad Gateway`.
+    pub fn with_address(self, address: &dyn Display) -> Failure {
+        match self {
+            ScriptError::Returned(error) => {
+                Failure { why: FailureKind::Mismatch, text: format!("{address} returned {error}") }
+            }
+            ScriptError::Failed(failure) => with_address(address, failure),
+        }
+    }
 }
 
 /// The state of a running script.
@@ -74,7 +96,7 @@ impl<'s> ScriptRunner<'s> {
     }
 
     /// Returns the next action, or the failure if the response doesn't satisfy the script.
-    pub fn next(&mut self, now: Mono) -> Result<RunnerStep<'s>, Failure> {
+    pub fn next(&mut self, now: Mono) -> Result<RunnerStep<'s>, ScriptError> {
         loop {
             let Some((step, rest)) = self.steps.split_first() else {
                 return Ok(RunnerStep::Done);
@@ -129,7 +151,7 @@ impl<'s> ScriptRunner<'s> {
 
     /// Evaluates an `expect` step. Returns `None` if it has matched, or else the deadline for
     /// reading more data.
-    fn poll_expect(&mut self, expect: &Expect, now: Mono) -> Result<Option<Mono>, Failure> {
+    fn poll_expect(&mut self, expect: &Expect, now: Mono) -> Result<Option<Mono>, ScriptError> {
         let input_ended = self.closed || now >= self.deadline;
         while !self.search(expect)? {
             let has_more =
@@ -176,7 +198,7 @@ impl<'s> ScriptRunner<'s> {
 
     /// Handles a step that has not matched yet. Returns the deadline for reading more data, or the
     /// failure if a match is no longer possible.
-    fn wait_or_fail(&self, expect: &Expect, now: Mono) -> Result<Mono, Failure> {
+    fn wait_or_fail(&self, expect: &Expect, now: Mono) -> Result<Mono, ScriptError> {
         let response = &self.response;
         if response.len() >= RESPONSE_BYTES_MAX {
             let outcome = format!("got {RESPONSE_BYTES_MAX} bytes without it");
@@ -222,25 +244,24 @@ impl<'s> ScriptRunner<'s> {
 
     /// Builds the failure for an unexpected response. HTTP and PostgreSQL errors get a
     /// protocol-specific message; for anything else, `outcome` describes what was received.
-    fn mismatch(&self, expect: &Expect, outcome: &str) -> Failure {
+    fn mismatch(&self, expect: &Expect, outcome: &str) -> ScriptError {
         let response = self.redacted(0);
         match http_error(expect, &response).or_else(|| postgres_error(&response)) {
-            Some(text) => Failure { why: FailureKind::Mismatch, text },
+            Some(error) => ScriptError::Returned(error),
             None => unmet(expect, FailureKind::Mismatch, outcome),
         }
     }
 }
 
-/// Prefixes a failure's text with the server's address, as in `photos:443 returned 502 Bad Gateway`
-/// or `mail:25: expected "220 ", got nothing within 9s`.
+/// Prefixes a failure's text with the server's address, as in
+/// `mail:25: expected "220 ", got nothing within 9s`.
 pub fn with_address(address: &dyn Display, failure: Failure) -> Failure {
-    let separator = if failure.text.starts_with(RETURNED) { " " } else { ": " };
-    Failure { why: failure.why, text: format!("{address}{separator}{}", failure.text) }
+    Failure { why: failure.why, text: format!("{address}: {}", failure.text) }
 }
 
 /// Builds a failure that lists the expected patterns, followed by what happened instead.
-fn unmet(expect: &Expect, why: FailureKind, outcome: &str) -> Failure {
-    Failure { why, text: format!("expected {}, {outcome}", describe_patterns(expect)) }
+fn unmet(expect: &Expect, why: FailureKind, outcome: &str) -> ScriptError {
+    Failure { why, text: format!("expected {}, {outcome}", describe_patterns(expect)) }.into()
 }
 
 /// Describes an unexpected HTTP status. The expected statuses are omitted if they are the default.
@@ -248,9 +269,9 @@ fn http_error(expect: &Expect, response: &[u8]) -> Option<String> {
     let expected = expected_statuses(expect)?;
     let status = escape(http_status(response)?);
     if expected == "2xx or 3xx" {
-        return Some(format!("{RETURNED} {status}"));
+        return Some(status);
     }
-    Some(format!("{RETURNED} {status}, expected {expected}"))
+    Some(format!("{status}, expected {expected}"))
 }
 
 /// Returns the message and SQLSTATE of a PostgreSQL ErrorResponse, which may follow
@@ -264,7 +285,7 @@ fn postgres_error(reply: &[u8]) -> Option<String> {
     let code = fields.clone().find_map(|field| field.strip_prefix(b"C"))?;
     let message = fields.clone().find_map(|field| field.strip_prefix(b"M"))?;
     let message = quoted(message, 2 * SHOWN_BYTES_MAX);
-    Some(format!("{RETURNED} {message} (SQLSTATE {})", escape(code)))
+    Some(format!("{message} (SQLSTATE {})", escape(code)))
 }
 
 /// Returns the code and reason phrase, such as `502 Bad Gateway`, once the status line is complete.

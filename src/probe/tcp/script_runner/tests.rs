@@ -50,7 +50,10 @@ fn play(steps: Vec<Step>, arrives: &[(&str, u64)], deadline_ms: u64) -> (String,
                 _ => now = until,
             },
             Ok(RunnerStep::Done) => return (sent, "done".to_string()),
-            Err(failure) => {
+            Err(ScriptError::Returned(error)) => {
+                return (sent, format!("mismatch: returned {error}"));
+            }
+            Err(ScriptError::Failed(failure)) => {
                 return (sent, format!("{}: {}", failure.why.as_str(), failure.text));
             }
         }
@@ -187,7 +190,8 @@ fn run_preset(preset: &Preset, replies: &[&[u8]], piece_len: usize) -> String {
     loop {
         match runner.next(at(0)) {
             Ok(RunnerStep::Done) => return "up".to_string(),
-            Err(failure) => return failure.text,
+            Err(ScriptError::Returned(error)) => return format!("returned {error}"),
+            Err(ScriptError::Failed(failure)) => return failure.text,
             Ok(RunnerStep::Read { .. }) if unread.is_empty() => runner.record_closed(),
             Ok(RunnerStep::Read { .. }) => {
                 let (piece, rest) = unread.split_at(piece_len.min(unread.len()));
