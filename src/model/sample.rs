@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use super::{Name, Tls, Wall, heartbeat};
+use super::{FailureDetail, Name, Tls, Wall};
 use crate::base::keyword::words;
 
 words! {
@@ -41,42 +41,6 @@ impl FailureKind {
 pub struct Failure {
     pub why: FailureKind,
     pub text: String,
-}
-
-/// What a failure's message adds to its kind.
-///
-/// Records and the link have no field for this, so the start of these messages is part of their
-/// format, and must never change. Nothing else branches on the message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum FailureDetail {
-    /// The agent blames its own network.
-    NoNetwork,
-    /// The agent could not look up the host name.
-    Unresolved,
-    /// A heartbeat has not had its first check-in.
-    Waiting,
-    HttpStatus(u16),
-}
-
-impl FailureDetail {
-    /// Decodes the message `text` of a failure of the kind `why`.
-    pub fn decode(why: FailureKind, text: &str) -> Option<FailureDetail> {
-        match why {
-            FailureKind::Local if text.starts_with("no network") => Some(FailureDetail::NoNetwork),
-            FailureKind::Local if text.starts_with("resolve") => Some(FailureDetail::Unresolved),
-            FailureKind::Local if text == heartbeat::WAITING => Some(FailureDetail::Waiting),
-            FailureKind::Mismatch => http_status(text).map(FailureDetail::HttpStatus),
-            _ => None,
-        }
-    }
-}
-
-/// Returns the HTTP status with which a failure's message begins.
-fn http_status(text: &str) -> Option<u16> {
-    // Older records have `HOST:PORT returned 502 Bad Gateway`.
-    let after_address = text.split_once(' ').and_then(|(_, rest)| rest.strip_prefix("returned "));
-    let word = after_address.unwrap_or(text).split([' ', ',']).next()?;
-    word.parse().ok().filter(|status| word.len() == 3 && *status >= 100)
 }
 
 /// The result of one probe.

@@ -16,8 +16,8 @@ use crate::base::units::{AddressScope, Family};
 use crate::model::line::LineEvidence;
 use crate::model::record::{Body, ClockDetail, Record};
 use crate::model::{
-    FailureKind, INTERVAL_MAX, Mono, PathFault, PathState, Router, Sample, TEXT_LEN_MAX, Target,
-    Wall, Want,
+    FailureDetail, FailureKind, INTERVAL_MAX, Mono, PathFault, PathState, Router, Sample,
+    TEXT_LEN_MAX, Target, Wall, Want,
 };
 
 use crate::line::path::{
@@ -317,7 +317,7 @@ fn mark_cause(sample: &mut Sample, is_excused: bool) {
     if let Some(failure) = sample.failure.as_mut().filter(|_| is_excused) {
         // A `Local` failure is never blamed on the target.
         failure.why = FailureKind::Local;
-        let text = format!("no network: {}", failure.text);
+        let text = format!("{}{}", FailureDetail::EXCUSE, failure.text);
         failure.text = truncate(&text, TEXT_LEN_MAX).to_string();
         // A certificate would be that of a portal.
         sample.tls = None;

@@ -26,16 +26,15 @@ use crate::manager::history::past_outages;
 use crate::manager::runtime::Core;
 use crate::manager::silences::titles::resolve_current_titles;
 use crate::manager::view::json;
-use crate::manager::view::locations::{strip_connect_prefix, strip_excuse};
 use crate::manager::view::terminal::{
     BriefStatus, count_targets, single_agent_tables, tables, targets_table,
 };
 use crate::manager::{fleet_file, silences};
-use crate::model::Name;
 use crate::model::alert::Subject;
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::{AGENT, Span};
 use crate::model::wording::{Problem, RunResult};
+use crate::model::{FailureDetail, Name};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::{files, terminal};
 
@@ -345,7 +344,11 @@ fn target_details(
         let duration = since.map_or("-".to_string(), |since| format_age(snapshot.now.since(since)));
         let agent = snapshot.agents.iter().find(|agent| agent.name == row.agent);
         let site = agent.map_or(row.agent.as_str(), AgentStatus::short_title);
-        failures.push([site.to_string(), duration, strip_excuse(&row.text).to_string()]);
+        failures.push([
+            site.to_string(),
+            duration,
+            FailureDetail::without_excuse(&row.text).to_string(),
+        ]);
     }
 
     let notes = core.board().notes_of(target.name);
@@ -422,7 +425,7 @@ fn outage_rows(core: &Core, target: &Name, snapshot: &Snapshot) -> Vec<[String; 
         let uncounted = Duration::from_millis(core.board().uncounted_ms(target, span));
         let lasted = format_incident_length(until.since(from).saturating_sub(uncounted));
         let why = match causes.as_ref().map(|causes| &causes[index]) {
-            Ok(Some(cause)) => strip_connect_prefix(&cause.text),
+            Ok(Some(cause)) => FailureDetail::without_destination(&cause.text),
             Ok(None) => String::new(),
             Err(error) => format!("not known: {error}"),
         };

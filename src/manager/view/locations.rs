@@ -17,7 +17,7 @@ use crate::model::wording::{
     Diagnosis, INTERNET_DOWN, INTERNET_OR_LAN_DOWN, LAN_DOWN, NO_CONTACT, NOT_MEASURED, Problem,
     Reason, SiteProblem, Status, WITHOUT_ALERTS,
 };
-use crate::model::{Name, Wall};
+use crate::model::{FailureDetail, Name, Wall};
 
 /// Maximum number of locations that a message lists by name.
 const NAMED_MAX: usize = 2;
@@ -318,17 +318,6 @@ fn since(target: &TargetStatus<'_>) -> Option<Wall> {
     down.filter_map(|row| row.since).min().or(target.since)
 }
 
-/// Removes the `connect to 10.0.0.7:443: ` prefix from an error message, if present.
-pub fn strip_connect_prefix(text: &str) -> String {
-    let Some((before, rest)) = text.split_once("connect to ") else { return text.to_string() };
-    rest.split_once(": ").map_or(text.to_string(), |(_, cause)| format!("{before}{cause}"))
-}
-
-/// Removes the prefix with which an agent marks a failure as that of its own network.
-pub fn strip_excuse(text: &str) -> &str {
-    text.strip_prefix("no network: ").unwrap_or(text)
-}
-
 /// Returns the error with which a target fails, overall or from some locations. An unreachable target
 /// has none, because the fault lies elsewhere.
 pub fn reason(target: &TargetStatus<'_>) -> Option<String> {
@@ -346,7 +335,7 @@ pub fn reason(target: &TargetStatus<'_>) -> Option<String> {
             target.rows.iter().find_map(|row| row.wrong_answers.clone())
         }
         _ if text.is_empty() => None,
-        _ => Some(strip_connect_prefix(strip_excuse(text))),
+        _ => Some(FailureDetail::without_destination(FailureDetail::without_excuse(text))),
     }
 }
 

@@ -513,10 +513,7 @@ impl LiveRow {
     pub fn own_error(&self) -> Option<&str> {
         let text = &*self.last.as_ref()?.text;
         let host = self.target.address.host.to_string();
-        let error = match text.split_once(": ") {
-            Some((operation, error)) if operation.contains(&host) => error,
-            _ => text,
-        };
+        let error = FailureDetail::without_operation(text, &host);
         (!error.is_empty()).then_some(error)
     }
 

@@ -9,9 +9,8 @@ use crate::manager::history::report::account::PartialOutage;
 use crate::manager::history::report::ledger::LISTED_MIN_MS;
 use crate::manager::history::report::ledger::UnobservedCause::Paused;
 use crate::manager::history::window::Outage;
-use crate::manager::view::locations::strip_connect_prefix;
 use crate::model::maintenance::Span;
-use crate::model::{Failure, Name, Wall};
+use crate::model::{Failure, FailureDetail, Name, Wall};
 
 /// Something that happened. Its texts are not escaped.
 pub struct Entry<'r> {
@@ -181,7 +180,9 @@ impl Report {
 }
 
 fn describe_failure(failure: Option<&Failure>) -> String {
-    failure.map_or("cause not recorded".to_string(), |failure| strip_connect_prefix(&failure.text))
+    failure.map_or("cause not recorded".to_string(), |failure| {
+        FailureDetail::without_destination(&failure.text)
+    })
 }
 
 /// Returns whether a target's `outage` was only its start after one of the `power_cuts` of its site.

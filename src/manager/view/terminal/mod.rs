@@ -16,11 +16,11 @@ use crate::base::time_zone::Zone;
 use crate::base::units::{format_incident_length, pluralize};
 use crate::manager::board::{Board, Event, Snapshot, TargetStatus};
 use crate::manager::view::line::worst_first;
-use crate::manager::view::locations::{StateClass, class, strip_connect_prefix};
+use crate::manager::view::locations::{StateClass, class};
 use crate::manager::view::tally::Tally;
-use crate::model::Wall;
 use crate::model::alert::{Change, Condition, EventKind, Subject};
 use crate::model::wording::Status;
+use crate::model::{FailureDetail, Wall};
 use crate::sys::terminal::Size;
 
 pub use brief::BriefStatus;
@@ -286,7 +286,7 @@ fn describe_event(event: &Event, snapshot: &Snapshot) -> (String, Style) {
         _ => YELLOW,
     };
     let text = event.change.as_ref().and_then(|change| reword(change, snapshot));
-    let text = text.unwrap_or_else(|| strip_connect_prefix(&event.text));
+    let text = text.unwrap_or_else(|| FailureDetail::without_destination(&event.text));
     (format!("{time} {text}"), style)
 }
 

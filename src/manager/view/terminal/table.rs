@@ -11,10 +11,9 @@ use crate::manager::board::{RowStatus, Snapshot, State, TargetStatus};
 use crate::manager::evaluate::certificate::short_status;
 use crate::manager::view::locations::{
     AgentIndex, Cell, LocationMatrix, StateClass, class, describe_missing_agents, reason, remarks,
-    strip_connect_prefix,
 };
-use crate::model::Wall;
 use crate::model::wording::{NOT_MEASURED, Reason, Status};
+use crate::model::{FailureDetail, Wall};
 
 /// Number of spaces between two columns.
 const GAP: usize = 2;
@@ -237,7 +236,7 @@ impl Notes {
             if text == Reason::Refused.category() { format!("connection {text}") } else { text }
         }));
         if let Some(failed) = unconfirmed_failure(target) {
-            notes.push(format!("last check: {}", strip_connect_prefix(&failed.text)));
+            notes.push(format!("last check: {}", FailureDetail::without_destination(&failed.text)));
         }
         notes.extend(remarks(target, &agents, snapshot.now, &snapshot.zone));
 

@@ -17,13 +17,13 @@ use crate::manager::history::window::Outage;
 use crate::manager::view::chart_axes::format_ms;
 use crate::manager::view::locations::{
     StateClass, certificate_remarks, class, current_latency, describe_missing_agents,
-    has_certificate_warning, reason, remarks, strip_connect_prefix,
+    has_certificate_warning, reason, remarks,
 };
 use crate::manager::wording::{describe_observers, describe_slow_criteria};
 use crate::model::stats::charts::Series;
 use crate::model::stats::percent;
 use crate::model::wording::{RunResult, SILENCED, Status};
-use crate::model::{Name, Wall};
+use crate::model::{FailureDetail, Name, Wall};
 
 /// Maximum number of bytes to display of text from other hosts, such as an error message or a
 /// certificate's issuer.
@@ -71,7 +71,7 @@ pub fn link(css_class: &str, path: &str, text: impl ToHtml) -> Html {
 
 /// Returns the error with which an outage began, if the audience may see it.
 pub fn describe_cause(outage: &Outage) -> Option<String> {
-    let text = strip_connect_prefix(&outage.cause.as_ref()?.text);
+    let text = FailureDetail::without_destination(&outage.cause.as_ref()?.text);
     Some(truncate(&text, TEXT_LEN_MAX).to_string())
 }
 
