@@ -15,84 +15,45 @@ use super::{Board, LiveAgent};
 use crate::base::sort::CompactSort;
 use crate::fleet::{Catalogue, Selection};
 use crate::manager::evaluate::blindness::Blindness;
-use crate::manager::gate::{self, Facts, Verdict};
+use crate::manager::gate::{self, Verdict};
 use crate::model::alert::{AlertEvent, Change, Condition, Subject, TimedCondition};
 use crate::model::maintenance::Pattern;
 use crate::model::{Name, Wall};
 
 /// The monitoring state that alert receivers can query. Tests provide a fake implementation.
-pub trait AlertSource {
-    /// Returns the gate's verdict on `subject`, for a receiver that may see only `audience`.
-    fn verdict(&self, subject: &Subject, audience: &Selection) -> Verdict {
-        let mut facts = Facts { condition: self.fact(subject), ..Facts::default() };
-        if facts.condition.is_none() {
-            facts.condition = self.withheld_fact(subject);
-            facts.is_unconfirmed = true;
-        }
-        facts.notice_at = Some(Wall::LAST);
-        facts.stakes.is_like_outage = self.is_urgent(subject, audience);
-        facts.stakes.is_minor = self.is_minor(subject);
-        gate::decide(facts, Wall(0))
+pub trait AlertSource: Wording {
+    /// Returns the gate's verdict on `subject`, for a receiver that may see only `audience`. A paused
+    /// target is [`Condition::Gone`], like a removed one, so that its incidents are closed without a recovery.
+    fn verdict(&self, subject: &Subject, audience: &Selection) -> Verdict;
+    /// Returns the current condition of `subject`, or `None` if that is muted or unknown.
+    fn fact(&self, subject: &Subject) -> Option<TimedCondition> {
+        Some(self.verdict(subject, &Selection::default()).announcement()?.is)
     }
-    /// Returns the current condition of `subject`, such as a target or an agent. Returns `None` if
-    /// the subject is muted or its condition is unknown. A paused target is [`Condition::Gone`], like
-    /// a removed one, so that its incidents are closed without a recovery.
-    fn fact(&self, subject: &Subject) -> Option<TimedCondition>;
-    /// Returns a condition for which [`AlertSource::fact`] has `None`, but which may still close an
-    /// incident: that of a muted subject, of a certificate that is no longer used, or of a line
-    /// whose mild symptoms have paused.
-    fn withheld_fact(&self, _subject: &Subject) -> Option<TimedCondition> {
-        None
+    /// Like [`AlertSource::fact`], but includes a condition that may only close an incident: that of a
+    /// muted subject, of a certificate that is no longer used, or of a line whose mild symptoms have paused.
+    fn withheld_fact(&self, subject: &Subject) -> Option<TimedCondition> {
+        self.verdict(subject, &Selection::default()).known()
     }
     /// Returns whether the sites in `audience` can reach `target`, or `None` if it sends no alerts.
-    fn site_reach(&self, _target: &Name, _audience: &Selection) -> Option<SiteReach> {
-        None
-    }
-
-    /// Returns whether an agent or a certificate has a problem that does as much damage as an outage.
-    fn is_urgent(&self, _subject: &Subject, _audience: &Selection) -> bool {
-        false
-    }
-
+    fn site_reach(&self, target: &Name, audience: &Selection) -> Option<SiteReach>;
     /// Returns whether the user has said that the problems of `subject` must wake nobody.
-    fn is_minor(&self, _subject: &Subject) -> bool {
-        false
-    }
-
+    fn is_minor(&self, subject: &Subject) -> bool;
     /// Returns whether the subject is a target that is currently responding.
     fn is_responding(&self, subject: &Subject) -> bool;
     /// Returns whether the fleet has an agent with this name.
-    fn has_agent(&self, name: &Name) -> bool {
-        self.fact(&Subject::Agent(name.clone())).is_none_or(|is| is.condition != Condition::Gone)
-    }
+    fn has_agent(&self, name: &Name) -> bool;
     /// Returns whether an agent has lost its network, even while the alert about that is held back.
-    fn is_offline(&self, agent: &Name) -> bool {
-        let fact = self.fact(&Subject::Agent(agent.clone()));
-        fact.is_some_and(|is| is.condition == Condition::UplinkDown)
-    }
-
+    fn is_offline(&self, agent: &Name) -> bool;
     /// Returns all subjects, such as targets and agents, that currently have a problem.
     fn failing(&self) -> Vec<Subject>;
     /// Returns the targets that have failed together with a dependency.
-    fn unreachable(&self) -> Vec<Subject> {
-        Vec::new()
-    }
+    fn unreachable(&self) -> Vec<Subject>;
     /// Returns the finished outages with a sequence number greater than `no`, sorted by start time.
     fn finished_outages_after(&self, no: u64) -> Vec<AlertEvent>;
     /// Returns the sequence number of the last finished outage.
     fn last_outage_no(&self) -> u64;
     /// Returns the fleet's catalogue, which includes the former names of targets.
     fn catalogue(&self) -> &Catalogue;
-    /// Builds the alert event for a change, including a description and the target's status as seen
-    /// by each agent.
-    fn event(&self, change: Change) -> AlertEvent;
-    /// Like [`AlertSource::event`], but names only the targets and agents in `audience`, and leaves
-    /// out the time before a target joined it.
-    fn event_for(&self, change: Change, audience: &Selection) -> AlertEvent {
-        let mut event = self.event(change);
-        event.agents.retain(|agent| audience.has_agent(&agent.name));
-        event
-    }
     /// Returns the unmuted targets whose state is unknown or stale (no recent results), each with
     /// the reason why it can't be checked. This includes problems that are too recent to be
     /// reported yet.
@@ -100,19 +61,10 @@ pub trait AlertSource {
     /// Returns whether a target's state is currently known and, if so, since when.
     fn visibility(&self, target: &Name) -> Visibility;
     /// Returns a target's title, or else its name.
-    fn title_of(&self, target: &Name) -> String {
-        target.to_string()
-    }
+    fn title_of(&self, target: &Name) -> String;
     /// Returns an agent's problems, filtered for a receiver that may see only the targets in
     /// `selection`.
-    fn visible_trouble(&self, _agent: &Name, _selection: &Selection) -> VisibleTrouble {
-        VisibleTrouble::All
-    }
-    /// Returns what an alert adds to an event, for a receiver that may see only the agents in
-    /// `selection`: details such as a site's addresses and note, and finally the time.
-    fn site_details(&self, _change: &Change, _selection: &Selection) -> Vec<String> {
-        Vec::new()
-    }
+    fn visible_trouble(&self, agent: &Name, selection: &Selection) -> VisibleTrouble;
 }
 
 /// A read-only view of the state of all targets and agents. It reflects the last call to
@@ -126,15 +78,16 @@ pub struct BoardView<'b> {
 pub trait Wording {
     /// Returns the text for the event log, which also says why a target is muted.
     fn log_line(&self, change: &Change) -> String;
-    /// See [`AlertSource::event_for`].
-    fn alert_event(&self, change: Change, audience: &Selection) -> AlertEvent;
-    /// See [`AlertSource::site_details`].
-    fn alert_details(&self, change: &Change, selection: &Selection) -> Vec<String>;
+    /// Builds the alert event for a change, including a description and the target's status as seen by each
+    /// agent. It names only the targets and agents in `audience`, and leaves out the time before a target
+    /// joined that.
+    fn event(&self, change: Change, audience: &Selection) -> AlertEvent;
+    /// Appends what an alert adds to the text of `event`: details such as a site's addresses and note,
+    /// and finally the time.
+    fn add_details(&self, event: &mut AlertEvent, audience: &Selection);
 }
 
 /// Whether the sites that a receiver may see can reach a target.
-///
-/// The type is `pub` only because a public trait returns it. Other crates can neither name nor read it.
 #[derive(Debug, Clone, Copy)]
 pub struct SiteReach {
     pub verdict: Verdict,
@@ -164,18 +117,6 @@ impl Board {
 impl AlertSource for BoardView<'_> {
     fn verdict(&self, subject: &Subject, audience: &Selection) -> Verdict {
         gate::decide(self.board.facts(subject, audience, self.now), self.now)
-    }
-
-    fn fact(&self, subject: &Subject) -> Option<TimedCondition> {
-        Some(self.verdict(subject, &Selection::default()).announcement()?.is)
-    }
-
-    fn withheld_fact(&self, subject: &Subject) -> Option<TimedCondition> {
-        self.verdict(subject, &Selection::default()).known()
-    }
-
-    fn is_urgent(&self, subject: &Subject, audience: &Selection) -> bool {
-        self.board.facts(subject, audience, self.now).stakes.is_like_outage
     }
 
     fn is_minor(&self, subject: &Subject) -> bool {
@@ -256,7 +197,9 @@ impl AlertSource for BoardView<'_> {
         for agent in agents.recovered_after(no) {
             changes.extend(agent.site.finished_after(&agent.name, no));
         }
-        let mut events = Vec::from_iter(changes.into_iter().map(|change| self.event(change)));
+        let mut events = Vec::from_iter(
+            changes.into_iter().map(|change| self.event(change, &Selection::default())),
+        );
         events.compact_sort_by_key(|event| event.began());
         events
     }
@@ -296,18 +239,6 @@ impl AlertSource for BoardView<'_> {
     fn visible_trouble(&self, agent: &Name, selection: &Selection) -> VisibleTrouble {
         visible_trouble(self.board, agent, selection)
     }
-
-    fn site_details(&self, change: &Change, selection: &Selection) -> Vec<String> {
-        self.alert_details(change, selection)
-    }
-
-    fn event(&self, change: Change) -> AlertEvent {
-        self.event_for(change, &Selection::default())
-    }
-
-    fn event_for(&self, change: Change, audience: &Selection) -> AlertEvent {
-        self.alert_event(change, audience)
-    }
 }
 
 #[cfg(test)]
@@ -336,7 +267,9 @@ mod tests {
     fn text(play: &Play, subject: &Subject, was: TimedCondition, second: u64) -> String {
         let now = at(second);
         let is = BoardView { board: &play.board, now }.fact(subject).unwrap();
-        BoardView { board: &play.board, now }.event(Change::new(subject.clone(), was, is)).text
+        BoardView { board: &play.board, now }
+            .event(Change::new(subject.clone(), was, is), &Selection::default())
+            .text
     }
 
     #[test]
@@ -427,7 +360,8 @@ mod tests {
                 assert_eq!(event, format!("agent a {cause}"));
                 let change =
                     Change::new(agent(), Condition::Fine.since(at(0)), expected.since(at(20)));
-                let event = BoardView { board: &play.board, now: at(second) }.event(change);
+                let event = BoardView { board: &play.board, now: at(second) }
+                    .event(change, &Selection::default());
                 assert!(cause.starts_with(event.problem.unwrap().describe()), "{event:?}");
             }
         }
@@ -508,11 +442,8 @@ mod tests {
         assert_eq!(is.condition, Condition::Slow);
         // A receiver that gets no slow events gets this one.
         let is = Condition::Fine.since(is.since);
-        let event = BoardView { board: &play.board, now: at(61) }.event(Change::new(
-            web(),
-            Condition::Down.since(at(20)),
-            is,
-        ));
+        let event = BoardView { board: &play.board, now: at(61) }
+            .event(Change::new(web(), Condition::Down.since(at(20)), is), &Selection::default());
         assert_eq!(event.text, "web up from all 2 agents after 30 s");
     }
 
@@ -521,11 +452,10 @@ mod tests {
         let play = Play::new(&["b"], &["db"], MAJORITY);
         for subject in [web(), agent()] {
             let is = Condition::Gone.since(at(90));
-            let event = BoardView { board: &play.board, now: at(90) }.event(Change::new(
-                subject.clone(),
-                Condition::Down.since(at(30)),
-                is,
-            ));
+            let event = BoardView { board: &play.board, now: at(90) }.event(
+                Change::new(subject.clone(), Condition::Down.since(at(30)), is),
+                &Selection::default(),
+            );
             let name = subject.name();
             assert_eq!(event.text, format!("{name} was removed from the fleet"));
             assert_eq!(
@@ -546,11 +476,8 @@ mod tests {
         play.rows(21, "b", "x x x");
         play.rows(40, "c", "+");
         let is = BoardView { board: &play.board, now: at(42) }.fact(&web()).unwrap();
-        let event = BoardView { board: &play.board, now: at(42) }.event(Change::new(
-            web(),
-            Condition::Fine.since(at(10)),
-            is,
-        ));
+        let event = BoardView { board: &play.board, now: at(42) }
+            .event(Change::new(web(), Condition::Fine.since(at(10)), is), &Selection::default());
         assert_eq!(event.text, "web down from a, b (2 of 3): connect: timed out");
         assert_eq!(
             (event.on, event.is.condition, event.was.condition),
@@ -566,19 +493,13 @@ mod tests {
             .collect();
         assert_eq!(agents, [("a", "down", true), ("b", "down", true), ("c", "up", false)]);
         // A reminder has no duration: the outage is not over.
-        let event = BoardView { board: &play.board, now: at(42) }.event(Change::new(
-            web(),
-            Condition::Down.since(at(21)),
-            is,
-        ));
+        let event = BoardView { board: &play.board, now: at(42) }
+            .event(Change::new(web(), Condition::Down.since(at(21)), is), &Selection::default());
         assert_eq!((event.was.condition, event.lasted()), (Condition::Down, None));
         play.rows(50, "a", "+ +");
         let is = BoardView { board: &play.board, now: at(62) }.fact(&web()).unwrap();
-        let event = BoardView { board: &play.board, now: at(62) }.event(Change::new(
-            web(),
-            Condition::Down.since(at(21)),
-            is,
-        ));
+        let event = BoardView { board: &play.board, now: at(62) }
+            .event(Change::new(web(), Condition::Down.since(at(21)), is), &Selection::default());
         assert_eq!(event.text, "web up from a, c (2 of 3) after 29 s");
         assert_eq!(event.lasted().map(|d| d.as_secs()), Some(29));
         assert_eq!(event.why, None);
@@ -590,7 +511,8 @@ mod tests {
         play.rows(10, "a", "+ x x x +");
         let view = BoardView { board: &play.board, now: at(52) };
         let is = Condition::Down.since(at(20));
-        let event = view.event(Change::new(web(), Condition::Fine.since(at(10)), is));
+        let event = view
+            .event(Change::new(web(), Condition::Fine.since(at(10)), is), &Selection::default());
         assert_eq!(event.text, "web down at a: connect: timed out");
         assert_eq!(event.why.map(|why| why.as_str()), Some("timeout"));
     }
@@ -602,7 +524,8 @@ mod tests {
         play.rows(21, "b", "x x x");
         let (look, is) =
             (BoardView { board: &play.board, now: at(42) }, Condition::Down.since(at(21)));
-        let event = look.event(Change::new(web(), Condition::Fine.since(at(10)), is));
+        let event = look
+            .event(Change::new(web(), Condition::Fine.since(at(10)), is), &Selection::default());
         let agents: Vec<&str> = event.agents.iter().map(|view| view.name.as_str()).collect();
         assert_eq!(agents, ["a", "b"]);
     }
@@ -623,7 +546,7 @@ mod tests {
         ] {
             let fine = Condition::Fine.since(at(1));
             let event = BoardView { board: &play.board, now: at(1) }
-                .event(Change::new(subject, fine, fine));
+                .event(Change::new(subject, fine, fine), &Selection::default());
             assert_eq!(event.url, Some(format!("https://example.org/100%25/a%20b/{path}")));
         }
     }

@@ -23,7 +23,6 @@ use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::manager::evaluate::packet_loss::highest_loss;
 use crate::manager::evaluate::site::{CurrentLine, LineState, SiteCause};
 use crate::manager::silences::Cause;
-use crate::model::alert::LineAlert;
 use crate::model::heartbeat::{JobRun, Timing};
 use crate::model::maintenance::Span;
 use crate::model::stats::{CompactLatency, Ratio, RecentStats};
@@ -239,7 +238,7 @@ impl Deref for TargetStatus<'_> {
 impl OverallStatus {
     /// Returns whether a silence keeps back alerts that the target would otherwise cause.
     pub fn is_silenced(&self) -> bool {
-        self.muted == Some(Cause::Silence) && !self.has_alerts_off
+        self.muted == Some(Cause::Silence)
     }
 
     pub fn concern(&self) -> Concern {
@@ -271,9 +270,7 @@ impl OverallStatus {
     /// Says why the target is shown as muted. One that never alerts is nothing unusual while it is up.
     pub fn describe_muting(&self) -> Option<&'static str> {
         match self.muted? {
-            Cause::Silence if self.has_alerts_off => {
-                (self.status() != Status::Up).then_some("alerts off")
-            }
+            Cause::AlertsOff if self.status() == Status::Up => None,
             Cause::Silence => Some(SILENCED),
             cause => Some(cause.as_str()),
         }
@@ -492,11 +489,7 @@ fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             lost_target_since: lost_target_since(board, agent),
             is_alert_held: agent.is_alert_held(now),
             instability: instability(agent, now),
-            line_alert: agent
-                .site
-                .line
-                .0
-                .and_then(|it| LineAlert::from_condition(it.condition)?.grade()),
+            line_alert: agent.site.line.0.and_then(|it| it.condition.grade()),
         });
     }
 

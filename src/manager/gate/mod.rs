@@ -72,8 +72,6 @@ pub struct Facts {
 }
 
 /// What receivers may be told about a subject.
-///
-/// This type and its parts are `pub` only because a public trait returns them. Other crates can't name them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
     Tell(Announcement),

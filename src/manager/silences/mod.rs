@@ -54,8 +54,10 @@ words! {
         Maintenance = "maintenance",
         #[default]
         Silence = "silence",
-        /// The target is not probed at all. This is never the cause of a [`MutePeriod`].
+        /// The target is not probed at all. This is never the cause of a period of silence.
         Paused = "paused",
+        /// The target has `alerts=false`. Nor is this.
+        AlertsOff = "alerts off",
     }
 }
 

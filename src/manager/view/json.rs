@@ -5,6 +5,7 @@ use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, RowStatus, Snapshot, TargetStatus};
 use crate::manager::evaluate::site::CurrentLine;
 use crate::manager::export::ExportRow;
+use crate::manager::silences::Cause;
 use crate::model::Wall;
 use crate::model::line::GatewayQuality;
 
@@ -27,6 +28,9 @@ pub fn status(snapshot: &Snapshot, receivers: &[Receiver], exports: &[ExportRow]
 
 /// Writes the fields of a target, including one entry for each agent that probes it.
 pub fn write_target(o: &mut Object<'_>, target: &TargetStatus<'_>) {
+    // For scripts, `alerts=false` is a permanent silence.
+    let muted =
+        if target.muted == Some(Cause::AlertsOff) { Some(Cause::Silence) } else { target.muted };
     o.field("name", target.name)
         .field("address", target.address)
         .field("state", &target.state)
@@ -34,7 +38,7 @@ pub fn write_target(o: &mut Object<'_>, target: &TargetStatus<'_>) {
         .or_null("last_us", target.last_us)
         .or_null("why", target.why)
         .field("flapping", &target.flapping)
-        .or_null("muted", target.muted)
+        .or_null("muted", muted)
         .field("paused", &target.is_paused().then_some(true))
         .field("partly_since", &target.partial_outage_since)
         .field("cert_until", &target.certificate.map(|certificate| certificate.until))

@@ -19,7 +19,7 @@ use crate::manager::board::{
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::model::Wall;
-use crate::model::alert::{AgentView, AlertEvent, Change, Condition, LineAlert, Subject};
+use crate::model::alert::{AgentView, AlertEvent, Change, Condition, Subject};
 use crate::model::symptom::{LineCondition, LossPlace};
 use crate::model::wording::{FailedPart, Problem, STILL_UNSTABLE};
 use change::{
@@ -42,7 +42,7 @@ impl Wording for BoardView<'_> {
         text
     }
 
-    fn alert_event(&self, mut change: Change, audience: &Selection) -> AlertEvent {
+    fn event(&self, mut change: Change, audience: &Selection) -> AlertEvent {
         let board = self.board;
         if let Some(SubjectIndex::Target(target)) = board.find_subject(&change.subject) {
             board.targets[target].extend_across_pauses(&mut change);
@@ -111,7 +111,8 @@ impl Wording for BoardView<'_> {
         event
     }
 
-    fn alert_details(&self, change: &Change, selection: &Selection) -> Vec<String> {
+    fn add_details(&self, event: &mut AlertEvent, selection: &Selection) {
+        let change = &event.change;
         let mut details = Vec::new();
         let mut dated = change.clone();
         if let Some(SubjectIndex::Agent(agent)) = self.board.find_subject(&change.subject) {
@@ -132,7 +133,9 @@ impl Wording for BoardView<'_> {
         }
         details.extend(describe_damping(self.board, change));
         details.extend(describe_time(self.board, &dated, selection, self.now));
-        details
+        for detail in details {
+            event.text += &format!("; {detail}");
+        }
     }
 }
 
@@ -194,7 +197,7 @@ impl BoardView<'_> {
             (SubjectIndex::Agent(agent), Condition::Trouble) => {
                 visible_problem(self.board, agent, audience)
             }
-            (SubjectIndex::Agent(_), is) if LineAlert::of(&change.subject, is).is_some() => {
+            (_, Condition::SeverelyDegraded | Condition::MildlyDegraded) => {
                 match self.line_conditions(change).first()?.place {
                     LossPlace::Line => None,
                     LossPlace::Lan => Some(Problem::LossyLan),

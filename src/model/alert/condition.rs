@@ -1,14 +1,17 @@
 //! The conditions of targets, certificates, agents and managers that alerts report.
 
-use super::{Change, EventKind, LineAlert, Subject};
+use super::{Change, EventKind, Subject};
 use crate::base::json::{Field, Value};
 use crate::base::keyword::words;
 use crate::model::Wall;
+use crate::model::symptom::Grade;
 use crate::model::wording::{INTERNET_OR_LAN_DOWN, NO_CONTACT, POOR, Status};
 
 words! {
-    /// The state that an alert reports for a target, certificate, agent or manager. Variants are
+    /// The state that an alert reports for a target, certificate, agent, line or manager. Variants are
     /// ordered from most to least severe.
+    ///
+    /// The words are the stored form. Those of lines are not unique, so see [`Condition::for_subject`].
     pub enum Condition {
         Down = "down",
         /// An agent or a manager cannot be reached.
@@ -20,9 +23,17 @@ words! {
         Trouble = "trouble",
         Flapping = "flapping",
         Slow = "slow",
+        /// A line's symptoms exceed a limit.
+        SeverelyDegraded = "slow",
         /// A certificate expires soon or is invalid.
         Certificate = "certificate",
         Partly = "partly up",
+        MildlyDegraded = "partly up",
+        OnBackup = "partly up",
+        /// A line was degraded, but that was over before it could be reported.
+        DegradedEarlier = "down",
+        /// The same for the use of a backup line.
+        BackupEarlier = "down",
         /// The manager is working: it is receiving, evaluating and storing results.
         Alive = "alive",
         /// The target is up, or the agent is connected.
@@ -60,55 +71,65 @@ impl Urgency {
 }
 
 impl Condition {
+    /// Returns the condition of `subject` that is stored under the same word as this one.
+    pub fn for_subject(self, subject: &Subject) -> Condition {
+        match (subject, self) {
+            (Subject::Line(_), Condition::Slow) => Condition::SeverelyDegraded,
+            (Subject::Line(_), Condition::Partly) => Condition::MildlyDegraded,
+            (Subject::Line(_), Condition::Down) => Condition::DegradedEarlier,
+            (Subject::Backup(_), Condition::Partly) => Condition::OnBackup,
+            (Subject::Backup(_), Condition::Down) => Condition::BackupEarlier,
+            _ => self,
+        }
+    }
+
+    /// Returns the grade of a degraded line.
+    pub fn grade(self) -> Option<Grade> {
+        match self {
+            Condition::SeverelyDegraded => Some(Grade::Severe),
+            Condition::MildlyDegraded => Some(Grade::Mild),
+            _ => None,
+        }
+    }
+
     pub fn urgency(self) -> Urgency {
         match self {
             Condition::Down | Condition::Away | Condition::UplinkDown => Urgency::Urgent,
-            Condition::Trouble
-            | Condition::Flapping
-            | Condition::Slow
-            | Condition::Certificate
-            | Condition::Partly => Urgency::Warning,
             Condition::Alive | Condition::Fine | Condition::Gone => Urgency::Info,
+            _ => Urgency::Warning,
         }
     }
 
     /// Returns the name of this condition as shown to users. For example, `Fine` is shown as `up`
     /// for a target and as `connected` for an agent.
     pub fn display_name(self, subject: &Subject) -> &'static str {
-        if let Some(alert) = LineAlert::of(subject, self) {
-            return alert.display_name();
-        }
         match (self, subject) {
             (Condition::Fine, Subject::Target(_) | Subject::Locations(_) | Subject::Line(_)) => {
                 "up"
             }
             (Condition::Fine, Subject::Backup(_)) => "main",
-            (Condition::Partly, Subject::Backup(_)) => "backup",
-            (Condition::Down, Subject::Backup(_)) => "backup earlier",
+            (Condition::SeverelyDegraded | Condition::MildlyDegraded, _) => "degraded",
+            (Condition::DegradedEarlier, _) => "degraded earlier",
+            (Condition::OnBackup, _) => "backup",
+            (Condition::BackupEarlier, _) => "backup earlier",
             (Condition::Fine, Subject::Agent(_) | Subject::Coverage(_) | Subject::Manager(_)) => {
                 "connected"
             }
-            (
-                Condition::Fine,
-                Subject::Certificate(_)
-                | Subject::Receiver(_)
-                | Subject::Export(_)
-                | Subject::FleetFile(_),
-            ) => "good",
+            (Condition::Fine, _) => "good",
             _ => self.as_str(),
         }
     }
 
     /// Like [`Condition::display_name`], which logs and JSON keep, but in the words of the displays.
     pub fn plain_name(self, subject: &Subject) -> &'static str {
-        match (LineAlert::of(subject, self), self) {
-            (Some(LineAlert::Degraded(_)), _) => POOR,
-            (Some(LineAlert::DegradedEarlier), _) => "poor earlier",
-            (None, Condition::Away) => NO_CONTACT,
-            (None, Condition::UplinkDown) => INTERNET_OR_LAN_DOWN,
-            (None, Condition::Flapping) => Status::Unstable.as_str(),
-            (None, Condition::Fine) if matches!(subject, Subject::Agent(_)) => Status::Up.as_str(),
-            (None, _) => self.display_name(subject),
+        match self {
+            Condition::SeverelyDegraded | Condition::MildlyDegraded => POOR,
+            Condition::DegradedEarlier => "poor earlier",
+            Condition::Away => NO_CONTACT,
+            Condition::UplinkDown => INTERNET_OR_LAN_DOWN,
+            Condition::Flapping => Status::Unstable.as_str(),
+            Condition::Fine if matches!(subject, Subject::Agent(_)) => Status::Up.as_str(),
+            _ => self.display_name(subject),
         }
     }
 
@@ -124,27 +145,23 @@ impl Condition {
     /// Returns the kind of alert event that is sent when `subject` enters this condition.
     pub fn event_kind(self, subject: &Subject) -> EventKind {
         match (subject, self) {
-            (
-                Subject::Agent(_)
-                | Subject::Line(_)
-                | Subject::Backup(_)
-                | Subject::Coverage(_)
-                | Subject::Receiver(_)
-                | Subject::Export(_)
-                | Subject::FleetFile(_),
-                _,
-            ) => EventKind::Agent,
+            (Subject::Target(_), Condition::Down | Condition::Flapping) => EventKind::Down,
+            (Subject::Target(_), Condition::Slow) => EventKind::Slow,
+            (Subject::Target(_), _) => EventKind::Up,
             (Subject::Manager(_), _) => EventKind::Alive,
             (Subject::Certificate(_), _) => EventKind::Certificate,
             (Subject::Locations(_), _) => EventKind::Partly,
-            (_, Condition::Down | Condition::Flapping) => EventKind::Down,
-            (_, Condition::Slow) => EventKind::Slow,
-            _ => EventKind::Up,
+            _ => EventKind::Agent,
         }
     }
 }
 
 impl Change {
+    /// Returns the grades of a line before and after the change.
+    pub fn grades(&self) -> (Option<Grade>, Option<Grade>) {
+        (self.was.condition.grade(), self.is.condition.grade())
+    }
+
     /// Returns whether a lesser problem has turned into one that wakes people.
     pub fn is_escalation(&self) -> bool {
         let is_lasting_loss =

@@ -7,11 +7,11 @@
 use std::time::Duration;
 
 use super::{
-    AgentView, AlertEvent, Change, Condition, EventKind, LineAlert, Notification, PAUSED, Subject,
-    Urgency,
+    AgentView, AlertEvent, Change, Condition, EventKind, Notification, PAUSED, Subject, Urgency,
 };
 use crate::base::json::{Field, Value, object, object_fields};
 use crate::base::text;
+use crate::model::symptom::Grade;
 use crate::model::wording::Closure;
 use crate::model::{Name, Wall, millis};
 
@@ -121,15 +121,15 @@ impl Field for Notification {
 }
 
 /// Parses a condition of `subject` that was written by [`Condition::display_name`]. An unrecognised
-/// name is parsed as `Fine`. A degraded line has its grade under `grade_key`.
+/// name is parsed as `Fine`. A line is severely degraded unless `grade_key` says otherwise.
 fn read_condition(
     event: &Value<'_>,
     key: &str,
     grade_key: &str,
     subject: &Subject,
 ) -> Result<Condition, String> {
-    if let Ok(Some(grade)) = event.field(grade_key) {
-        return Ok(LineAlert::Degraded(grade).condition());
+    if event.field(grade_key) == Ok(Grade::Mild) {
+        return Ok(Condition::MildlyDegraded);
     }
     let word: String = event.field(key)?;
     if word == PAUSED {

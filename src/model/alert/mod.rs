@@ -7,7 +7,7 @@ use std::ops::Deref;
 use std::str::FromStr;
 use std::time::Duration;
 
-use crate::base::json::object_fields;
+use crate::base::json::{Field, Value, object, object_fields};
 use crate::base::keyword::{expected_one_of, words};
 use crate::base::secret::{Environment, HeaderTemplate};
 use crate::base::units::HttpUrl;
@@ -18,7 +18,6 @@ use crate::model::{FailureKind, Name, TargetAddress, Wall};
 
 mod condition;
 mod endpoint;
-mod line;
 mod mail;
 mod message;
 mod quiet;
@@ -28,7 +27,6 @@ mod subject_line;
 pub use condition::Urgency;
 pub use condition::{Condition, TimedCondition};
 pub use endpoint::{Endpoint, ProxyUrl, ServerUrl, UrlTemplate};
-pub use line::LineAlert;
 pub use mail::{MailSettings, Mailbox, RECIPIENTS_MAX, SmtpUrl, is_atom_char};
 pub use quiet::QuietHours;
 
@@ -343,10 +341,9 @@ pub enum Subject {
     /// Whether an agent is able to check its targets. Events for this subject concern only the
     /// targets for which no other agent has results.
     Coverage(Name),
-    /// The line of an agent's site. It is [`Condition::Slow`] while it is degraded, or
-    /// [`Condition::Partly`] if no limit has been reached.
+    /// The line of an agent's site. Its events report whether it is degraded.
     Line(Name),
-    /// The backup line of an agent's site. It is [`Condition::Partly`] while it is in use.
+    /// The backup line of an agent's site. Its events report whether it is in use.
     Backup(Name),
     /// The fleet file of the named manager. It is [`Condition::Trouble`] while it is rejected.
     FleetFile(Name),
@@ -427,7 +424,31 @@ pub struct Change {
     pub uncounted_ms: u64,
 }
 
-object_fields!(Change: on, subject, was, is, uncounted_ms or 0);
+impl Field for Change {
+    fn read(value: &Value<'_>) -> Result<Change, String> {
+        let mut change = Change {
+            on: value.field("on")?,
+            subject: value.field("subject")?,
+            was: value.field("was")?,
+            is: value.field("is")?,
+            uncounted_ms: value.field::<Option<u64>>("uncounted_ms")?.unwrap_or_default(),
+        };
+        for timed in [&mut change.was, &mut change.is] {
+            timed.condition = timed.condition.for_subject(&change.subject);
+        }
+        Ok(change)
+    }
+
+    fn write(&self, out: &mut String) {
+        object(out, |o| {
+            o.field("on", &self.on)
+                .field("subject", &self.subject)
+                .field("was", &self.was)
+                .field("is", &self.is)
+                .field("uncounted_ms", &(self.uncounted_ms > 0).then_some(self.uncounted_ms));
+        });
+    }
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlertEvent {
@@ -580,10 +601,11 @@ impl Change {
         Change { on: EventKind::Down, subject, was, is, uncounted_ms: 0 }
     }
 
-    /// Creates the event for a problem of a site that ended before it could be reported. `Down`
-    /// marks it as such, because a site never has that condition otherwise.
+    /// Creates the event for a problem of a site that ended before it could be reported. Unless
+    /// it is the line's, `Down` marks it as such, because a site never has that condition otherwise.
     pub fn past_period(subject: Subject, span: Span) -> Change {
-        Change::new(subject, Condition::Down.since(span.from), Condition::Fine.since(span.until))
+        let was = Condition::Down.for_subject(&subject).since(span.from);
+        Change::new(subject, was, Condition::Fine.since(span.until))
     }
 
     /// Returns the period for which the previous condition lasted.
@@ -610,8 +632,11 @@ impl Change {
     /// Returns whether this event reports an outage that is already over, rather than the current
     /// state.
     pub fn is_past(&self) -> bool {
-        let is_of_site = self.subject.is_site() || matches!(self.subject, Subject::Locations(_));
-        let is_past_period = is_of_site && self.was.condition == Condition::Down;
+        let is_past_period = match self.was.condition {
+            Condition::DegradedEarlier | Condition::BackupEarlier => true,
+            Condition::Down => matches!(self.subject, Subject::Agent(_) | Subject::Locations(_)),
+            _ => false,
+        };
         (self.on == EventKind::Down || is_past_period) && self.is_recovery()
     }
 

@@ -389,12 +389,8 @@ impl Receiver {
         let condition = match current.condition {
             _ if !self.concerns(subject) => Condition::Gone,
             Condition::Trouble if self.is_unaffected(source, subject) => Condition::Fine,
-            Condition::Slow if !subject.is_site() && !self.wants(EventKind::Slow) => {
-                Condition::Fine
-            }
-            mild if subject.grade(mild) == Some(Grade::Mild) && self.rule.has_incidents() => {
-                Condition::Fine
-            }
+            Condition::Slow if !self.wants(EventKind::Slow) => Condition::Fine,
+            Condition::MildlyDegraded if self.rule.has_incidents() => Condition::Fine,
             other => other,
         };
         condition.since(current.since)
@@ -420,7 +416,7 @@ impl Receiver {
             let is_long = outage.lasted() >= Some(self.rule.group_wait);
             if !matches!(outage.subject, Subject::Target(_)) {
                 let is_visible = outage.subject.is_site()
-                    || !source.event_for(outage.change.clone(), &self.part).sites.is_empty();
+                    || !source.event(outage.change.clone(), &self.part).sites.is_empty();
                 let is_known = (self.state.knows_of(outage)
                     && !self.has_missed(source, &outage.subject))
                     || self.knows_as_chronic(source, &outage.subject);
@@ -556,8 +552,8 @@ impl Receiver {
         // A lock screen shows only the beginning, which must not be good news beside a problem.
         ranked.compact_sort_by_key(|(_, change)| change.is_recovery());
         let mut events: Vec<AlertEvent> =
-            ranked.into_iter().map(|(_, change)| source.event_for(change, &self.part)).collect();
-        let for_audience = |outage: AlertEvent| source.event_for(outage.change, &self.part);
+            ranked.into_iter().map(|(_, change)| source.event(change, &self.part)).collect();
+        let for_audience = |outage: AlertEvent| source.event(outage.change, &self.part);
         let all_outages: Vec<AlertEvent> = finished_outages.into_iter().map(for_audience).collect();
         let mut own_entries = all_outages.clone();
         // A past outage opens no incident.
@@ -572,15 +568,13 @@ impl Receiver {
             if has_ended && !event.is_past() && self.is_unheard(event) {
                 // This is a recovery if the first message arrived, and the whole story if not.
                 let outage = Change { on: EventKind::Down, ..event.change.clone() };
-                event.text = source.event_for(outage, &self.part).text;
+                event.text = source.event(outage, &self.part).text;
                 continue;
             }
             if let Some(text) = texts.get(&event.subject) {
                 event.text.clone_from(text);
             }
-            for detail in source.site_details(event, &self.part) {
-                event.text += &format!("; {detail}");
-            }
+            source.add_details(event, &self.part);
         }
         self.mention_remaining_outages(source, &mut events);
         (events, unwanted)

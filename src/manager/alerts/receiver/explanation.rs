@@ -5,7 +5,6 @@ use crate::manager::board::AlertSource;
 use crate::manager::gate::{Rule, Verdict, delays};
 use crate::model::Wall;
 use crate::model::alert::{Condition, EventKind, Subject};
-use crate::model::symptom::Grade;
 use crate::model::wording::Closure;
 
 /// What stands between a subject and a receiver.
@@ -117,7 +116,7 @@ impl Receiver {
         let knows_problem = self.last_told(subject).is_some_and(|told| !told.is_over());
         if !self.wants(kind) && (condition != Condition::Fine || knows_problem) {
             Some(Obstacle::Unsubscribed(kind))
-        } else if subject.grade(condition) == Some(Grade::Mild) && self.rule.has_incidents() {
+        } else if condition == Condition::MildlyDegraded && self.rule.has_incidents() {
             Some(Obstacle::TooMild)
         } else {
             (condition == Condition::Trouble && self.is_unaffected(source, subject))

@@ -163,6 +163,7 @@ impl Receiver {
             is_failure_past,
             ..Receiver::default()
         };
+        receiver.state.restore_conditions();
         receiver.state.forget_former_recipients(&receiver.rule);
         receiver
     }

@@ -13,7 +13,6 @@ use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Labels, Notification, Subject,
     TimedCondition, Urgency,
 };
-use crate::model::symptom::Grade;
 use crate::model::{Name, Wall};
 use crate::net::delivery::{Attempt, KnownServer};
 
@@ -195,6 +194,14 @@ impl SavedReceiver {
 }
 
 impl ReceiverState {
+    /// Gives lines their own conditions, which the saved form doesn't tell from those of targets.
+    pub(super) fn restore_conditions(&mut self) {
+        let latest = self.latest_others.iter_mut().map(|(subject, told)| (&*subject, told));
+        for (subject, told) in self.notified.iter_mut().chain(latest) {
+            told.condition = told.condition.for_subject(subject);
+        }
+    }
+
     /// Clears the message in flight and records its contents as reported.
     pub(super) fn mark_delivered(&mut self, rule: &AlertRule) {
         let Some(message) = self.in_flight.take() else {
@@ -471,17 +478,17 @@ fn rename_keys<T>(
     map.into_iter().map(|(subject, value)| (subject.renamed(&rename), value)).collect()
 }
 
-/// Returns whether a site in this condition is down, flapping, degraded or on its backup line.
+/// Returns whether a site in this condition is down, flapping, degraded, on its backup line or without a target.
 pub(super) fn is_site_problem(condition: Condition) -> bool {
     condition.is_site_outage()
-        || matches!(condition, Condition::Flapping | Condition::Slow | Condition::Partly)
+        || condition.grade().is_some()
+        || matches!(condition, Condition::Flapping | Condition::Partly | Condition::OnBackup)
 }
 
 /// Returns whether the finished `period` of a site is part of its `ongoing` problem. Notices about mild
 /// symptoms and flapping cover none, because they can stay open for days.
 pub(super) fn covers(ongoing: TimedCondition, period: &Change) -> bool {
-    let is_mild = period.subject.grade(ongoing.condition) == Some(Grade::Mild)
-        || ongoing.condition == Condition::Flapping;
+    let is_mild = matches!(ongoing.condition, Condition::MildlyDegraded | Condition::Flapping);
     is_site_problem(ongoing.condition) && !is_mild && ongoing.since < period.is.since
 }
 

@@ -7,7 +7,7 @@ use super::*;
 use crate::base::error::{Error, ErrorKind};
 use crate::base::json::{self, Field};
 use crate::fleet::{Catalogue, KeyRule, parse_fleet};
-use crate::manager::board::{BlindSpot, Visibility, VisibleTrouble};
+use crate::manager::board::{BlindSpot, SiteReach, Visibility, VisibleTrouble, Wording};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::gate::{self, Facts};
 use crate::manager::silences::Cause;
@@ -81,20 +81,48 @@ impl World {
         let is_reported = |was: &TimedCondition| was.condition == Condition::Down && !was_muted;
         if let Some(was) = was.filter(is_reported) {
             let name = subject.name().clone();
-            self.ended.push(self.event(Change::outage(name, was.since, is.since)));
+            self.ended.push(self.event_of(Change::outage(name, was.since, is.since)));
         }
+    }
+
+    fn event_of(&self, change: Change) -> AlertEvent {
+        self.event(change, &Selection::default())
     }
 }
 
 impl AlertSource for World {
-    fn fact(&self, subject: &Subject) -> Option<TimedCondition> {
+    fn verdict(&self, subject: &Subject, _audience: &Selection) -> gate::Verdict {
         let fine = Some(Condition::Fine.since(at(0)));
-        let fact = self.facts.get(subject).copied().unwrap_or(fine);
-        fact.filter(|_| !self.muted.contains(subject))
+        let is_muted = self.muted.contains(subject);
+        let mut facts = Facts {
+            condition: self.facts.get(subject).copied().unwrap_or(fine.filter(|_| !is_muted)),
+            is_unconfirmed: is_muted,
+            notice_at: Some(Wall::LAST),
+            ..Facts::default()
+        };
+        facts.stakes.is_minor = self.is_minor(subject);
+        gate::decide(facts, Wall(0))
     }
 
-    fn withheld_fact(&self, subject: &Subject) -> Option<TimedCondition> {
-        *self.facts.get(subject)?
+    fn site_reach(&self, _target: &Name, _audience: &Selection) -> Option<SiteReach> {
+        None
+    }
+
+    fn has_agent(&self, name: &Name) -> bool {
+        self.fact(&Subject::Agent(name.clone())).is_none_or(|is| is.condition != Condition::Gone)
+    }
+
+    fn is_offline(&self, agent: &Name) -> bool {
+        let fact = self.fact(&Subject::Agent(agent.clone()));
+        fact.is_some_and(|is| is.condition == Condition::UplinkDown)
+    }
+
+    fn unreachable(&self) -> Vec<Subject> {
+        Vec::new()
+    }
+
+    fn title_of(&self, target: &Name) -> String {
+        target.to_string()
     }
 
     fn is_responding(&self, subject: &Subject) -> bool {
@@ -144,15 +172,23 @@ impl AlertSource for World {
     fn catalogue(&self) -> &Catalogue {
         &self.catalogue
     }
+}
 
-    fn event(&self, change: Change) -> AlertEvent {
+impl Wording for World {
+    fn log_line(&self, _change: &Change) -> String {
+        String::new()
+    }
+
+    fn add_details(&self, _event: &mut AlertEvent, _audience: &Selection) {}
+
+    fn event(&self, change: Change, _audience: &Selection) -> AlertEvent {
         let text = if change.is_past() { "as it was" } else { "as it is" };
         AlertEvent::new(change, text.to_string())
     }
 }
 
 fn outage(target: &str, from: u64, until: u64) -> AlertEvent {
-    World::default().event(Change::outage(name(target), at(from), at(until)))
+    World::default().event_of(Change::outage(name(target), at(from), at(until)))
 }
 
 /// What happens to a message that is sent.
@@ -1265,7 +1301,9 @@ fn a_finished_period_is_covered_only_by_a_site_problem_that_began_before_its_end
         (Condition::Away, 20, false),
         (Condition::UplinkDown, 10, true),
         (Condition::Flapping, 5, false),
-        (Condition::Slow, 10, true),
+        (Condition::SeverelyDegraded, 10, true),
+        (Condition::MildlyDegraded, 10, false),
+        (Condition::OnBackup, 10, true),
         (Condition::Partly, 10, true),
         (Condition::Trouble, 10, false),
         (Condition::Fine, 5, false),
@@ -1538,9 +1576,9 @@ fn a_kind_of_event_is_an_obstacle_only_if_there_is_such_news() {
 fn only_a_mild_symptom_is_too_mild_and_only_for_an_incident() {
     let line = Subject::Line(name("agent"));
     for (format, condition, expected) in [
-        (PayloadFormat::PagerDuty, Condition::Partly, Some(Obstacle::TooMild)),
-        (PayloadFormat::PagerDuty, Condition::Slow, None),
-        (PayloadFormat::Json, Condition::Partly, None),
+        (PayloadFormat::PagerDuty, Condition::MildlyDegraded, Some(Obstacle::TooMild)),
+        (PayloadFormat::PagerDuty, Condition::SeverelyDegraded, None),
+        (PayloadFormat::Json, Condition::MildlyDegraded, None),
     ] {
         let mut play = Play::new(rule_with_format(format));
         play.world.set(line.clone(), condition, 0);
@@ -1666,9 +1704,9 @@ fn severe_loss_is_news_unless_it_began_well_before_the_message_about_mild_loss()
         let line = Subject::Line(name("shop"));
         let mut play = Play::new(rule());
         play.until(100);
-        play.world.set(line.clone(), Condition::Partly, 0);
+        play.world.set(line.clone(), Condition::MildlyDegraded, 0);
         play.until(110);
-        play.world.set(line, Condition::Slow, began);
+        play.world.set(line, Condition::SeverelyDegraded, began);
         assert_eq!(play.until(120).len(), count, "{began}");
     }
 }
@@ -1802,7 +1840,7 @@ fn a_past_outage_of_a_site_is_left_out_if_the_current_one_covers_it() {
         play.until(100);
         play.world.set(subject("agent"), Condition::Away, away_since);
         let cut = Change { subject: subject("agent"), ..outage("agent", 20, 50).change };
-        play.world.ended.push(play.world.event(cut));
+        play.world.ended.push(play.world.event_of(cut));
         play.until(101);
         assert_eq!(play.tries[0].1.events.len(), count, "{away_since}");
     }

@@ -16,7 +16,7 @@ use crate::manager::gate::damper::Damper;
 use crate::manager::gate::site::{Symptoms, hold_line};
 use crate::manager::gate::unsteady::Steadiness;
 use crate::manager::gate::{Hold, delays};
-use crate::model::alert::{Change, Condition, LineAlert, Subject, TimedCondition};
+use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::symptom::{Grade, LossPlace, Symptom};
@@ -242,7 +242,7 @@ impl SiteAlerts {
         let change = self.line.update(Subject::Line(site.name.clone()), line);
         let all_clear = self.follow_episodes(site, now);
         changes.extend(change.or(all_clear));
-        let backup = latest_condition(backup, Condition::Partly, now);
+        let backup = latest_condition(backup, Condition::OnBackup, now);
         let backup = (site.is_on_main_line || !backup.is_fine()).then_some(backup);
         changes.extend(self.backup.update(Subject::Backup(site.name.clone()), backup));
     }
@@ -259,7 +259,7 @@ impl SiteAlerts {
         let fine = self.line.0.filter(|_| is_over)?;
         // An episode that was only severe makes the next one chronic too.
         self.mild.seen_at.get_or_insert(fine.since);
-        let was = LineAlert::Degraded(Grade::Mild).since(fine.since);
+        let was = Condition::MildlyDegraded.since(fine.since);
         Some(Change::new(Subject::Line(site.name.clone()), was, fine))
     }
 
@@ -271,8 +271,7 @@ impl SiteAlerts {
         severe: &[Span],
         now: Wall,
     ) -> Option<TimedCondition> {
-        let degraded = LineAlert::Degraded(Grade::Severe).condition();
-        let latest = latest_condition(severe, degraded, now);
+        let latest = latest_condition(severe, Condition::SeverelyDegraded, now);
         self.symptoms.is_any_present = true;
         if !latest.is_fine() {
             let last_loss = site.timeline.degraded.iter().rfind(|period| period.is_heavy_loss());
@@ -288,7 +287,7 @@ impl SiteAlerts {
         }
         // Only a record starts a period of heavy loss, because it brings the figures. The keepalive keeps
         // one going while there are no records, as after a long outage.
-        if site.has_heavy_loss && self.line.is(degraded) {
+        if site.has_heavy_loss && self.line.is(Condition::SeverelyDegraded) {
             return None;
         }
 
@@ -296,7 +295,7 @@ impl SiteAlerts {
         let severe_until = severe.last().map_or(Wall(0), |span| span.until);
         self.follow_mild_symptoms(site, severe_until, now);
         Some(match (self.mild.open_since, self.mild.seen_at) {
-            (Some(since), _) => LineAlert::Degraded(Grade::Mild).since(since.max(severe_until)),
+            (Some(since), _) => Condition::MildlyDegraded.since(since.max(severe_until)),
             (None, Some(seen_at)) if was_open => Condition::Fine.since(seen_at),
             (None, _) => latest,
         })
@@ -447,10 +446,10 @@ impl SiteAlerts {
             steadiness: self.steadiness.clone(),
             vanished_alone_at: self.vanished_alone_at,
             vanished_at: self.vanished_at,
-            degraded_since: self.line.since(LineAlert::Degraded(Grade::Severe).condition()),
+            degraded_since: self.line.since(Condition::SeverelyDegraded),
             mild: self.mild,
             episodes: self.episodes.clone(),
-            backup_since: self.backup.since(Condition::Partly),
+            backup_since: self.backup.since(Condition::OnBackup),
             outages,
             degraded,
             backup,
@@ -466,10 +465,10 @@ impl SiteAlerts {
         self.vanished_at = saved.vanished_at;
         self.mild = saved.mild;
         self.episodes.clone_from(&saved.episodes);
-        let severe = saved.degraded_since.map(|at| LineAlert::Degraded(Grade::Severe).since(at));
-        let mild = saved.mild.open_since.map(|at| LineAlert::Degraded(Grade::Mild).since(at));
+        let severe = saved.degraded_since.map(|at| Condition::SeverelyDegraded.since(at));
+        let mild = saved.mild.open_since.map(|at| Condition::MildlyDegraded.since(at));
         self.line = Announced(severe.or(mild));
-        self.backup = Announced(saved.backup_since.map(|since| Condition::Partly.since(since)));
+        self.backup = Announced(saved.backup_since.map(|since| Condition::OnBackup.since(since)));
         let lists = [&saved.outages, &saved.degraded, &saved.backup];
         for (finished, list) in self.finished.iter_mut().zip(lists) {
             for outage in list {
@@ -579,14 +578,14 @@ mod tests {
         before.vanished_at = Some(at(1));
         before.vanished_alone_at = Some(at(2));
         before.mild.open(at(3));
-        before.backup = Announced(Some(Condition::Partly.since(at(4))));
+        before.backup = Announced(Some(Condition::OnBackup.since(at(4))));
         before.steadiness.notice.open(at(5));
         let saved = before.save(&name("attic"), None);
 
         let mut after = SiteAlerts::default();
         after.restore(&saved);
         assert_eq!(after.save(&name("attic"), None), saved);
-        assert_eq!(after.line.0, Some(LineAlert::Degraded(Grade::Mild).since(at(3))));
+        assert_eq!(after.line.0, Some(Condition::MildlyDegraded.since(at(3))));
         assert!(after.line_hold(at(6)).is_some_and(Hold::mutes));
     }
 }

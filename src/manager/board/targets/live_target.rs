@@ -454,7 +454,7 @@ impl LiveTarget {
         let cause = if rows.is_paused(target) {
             Some(Cause::Paused)
         } else if rows.has_alerts_off(target) {
-            Some(Cause::Silence)
+            Some(Cause::AlertsOff)
         } else {
             muted.cause(rows.name_and_group(target), now)
         };

@@ -149,7 +149,8 @@ fn an_alert_names_the_worst_problem_of_a_certificate() {
             Condition::Fine.since(at(0)),
             Condition::Certificate.since(at(10)),
         );
-        let event = BoardView { board: &play.board, now: at(second) }.event(change);
+        let event =
+            BoardView { board: &play.board, now: at(second) }.event(change, &Selection::default());
         assert_eq!(event.problem, Some(expected), "{second} {flaw:?}");
     }
 }

@@ -46,7 +46,7 @@ fn a_target_that_a_place_cannot_reach_for_ten_minutes_is_partly_up() {
 
     // An audience that may not see the agent isn't told its name.
     let change = Change::new(places, Condition::Fine.since(at(0)), Condition::Partly.since(now));
-    let event = look.event_for(change, &Selection::of_group(&name("shop")));
+    let event = look.event(change, &Selection::of_group(&name("shop")));
     assert_eq!((&*event.text, event.agents.len()), ("web up, but not from others: no answer", 0));
 
     // A restart repeats nothing.

@@ -713,7 +713,7 @@ fn loss_on_the_path_to_the_manager_waits_for_the_manager_to_measure_its_own_line
                 play.record_from(other, second, quality(is_shared, LossPlace::Line));
             }
             play.settle(second);
-            play.board.agents[AgentNo(0)].site.line.is(Condition::Slow)
+            play.board.agents[AgentNo(0)].site.line.is(Condition::SeverelyDegraded)
         });
 
         assert_eq!(announced_at, expected, "{other} {is_shared} {place:?}");

@@ -14,7 +14,6 @@ use crate::manager::gate::Verdict;
 use crate::model::Name;
 use crate::model::alert::{Condition, Subject, Urgency};
 use crate::model::metrics::Exposition;
-use crate::model::symptom::Grade;
 use crate::model::wording::Problem;
 
 words! {
@@ -149,7 +148,7 @@ fn kind_of(view: &BoardView<'_>, subject: &Subject, verdict: Verdict) -> Option<
                 _ => Kind::AgentTrouble,
             }
         }
-        (_, condition) if subject.grade(condition) == Some(Grade::Mild) => Kind::LinePoor,
+        (_, Condition::MildlyDegraded) => Kind::LinePoor,
         _ => worst,
     })
 }

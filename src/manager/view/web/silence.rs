@@ -57,7 +57,7 @@ pub fn add_current(page: &mut Page, view: &View, own: &[Pattern], wider: Option<
 
 /// Returns the silence that mutes a target for longest now, under whatever pattern.
 pub fn covering<'v>(view: &'v View, status: &TargetStatus<'_>) -> Option<&'v MutePeriod> {
-    if status.muted != Some(Cause::Silence) || status.has_alerts_off {
+    if !status.is_silenced() {
         return None;
     }
     let target = (status.name, view.group(view.find(status.name.as_str())?));
@@ -72,7 +72,7 @@ pub fn row_action(view: &View, status: &TargetStatus<'_>) -> Html {
         None if status.state == State::Down => {
             row_link(view, status, "up", "Silence until it is up")
         }
-        Some(Cause::Silence) => {
+        Some(Cause::Silence | Cause::AlertsOff) => {
             let mut active = silences(view).iter().filter(|silence| silence.from <= view.now);
             let own = active.find(|silence| silence.targets[0].as_str() == status.name.as_str());
             let Some(silence) = own else { return Html::default() };

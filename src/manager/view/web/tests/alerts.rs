@@ -91,13 +91,14 @@ fn message(web: &Web, [subject, was, is]: [&str; 3], audience: &Selection) -> No
         "manager" => Subject::Manager,
         _ => Subject::Target,
     };
-    let was = Condition::from_word(was).unwrap().since(ago(120 * S));
-    let is = Condition::from_word(is).unwrap().since(ago(60 * S));
+    let subject = subject(name.clone());
+    let was = Condition::from_word(was).unwrap().for_subject(&subject).since(ago(120 * S));
+    let is = Condition::from_word(is).unwrap().for_subject(&subject).since(ago(60 * S));
     let change = match kind {
         "past" => Change::outage(name, was.since, is.since),
-        _ => Change::new(subject(name), was, is),
+        _ => Change::new(subject, was, is),
     };
-    let mut event = BoardView { board: &web.core.board(), now: NOW }.event_for(change, audience);
+    let mut event = BoardView { board: &web.core.board(), now: NOW }.event(change, audience);
     event.is_reminder = kind == "reminder";
     Notification {
         id: String::new(),
