@@ -32,7 +32,7 @@ pub(crate) const PROGRAM: Program = Program {
     about: "A TCP test target that can simulate failures.",
     usage: &["tcpmon-server [OPTION]..."],
     opts: &[
-        "--listen ADDR[-LASTPORT]  address to listen on: IP:PORT, or a range such as \
+        "--listen ADDR[-LASTPORT]...  address to listen on: IP:PORT, or a range such as \
          127.0.0.1:9000-9099; port 0 picks a free one; may be repeated (default: 127.0.0.1:65433)",
         "--mode MODE  how to handle connections; see below (default: echo)",
         r"--banner TEXT  text to send in banner mode; accepts the escapes \r \n \t \\ and \xHH (default: tcpmon-server ready\r\n)",

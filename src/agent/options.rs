@@ -48,9 +48,9 @@ examples:
     opts: &[
         "--listen ADDR  listen for managers on this IP:PORT; port 0 picks a free port; with \
          --manager, the agent only listens if this is given (default: 127.0.0.1:65432)",
-        "--manager HOST:PORT  connect to this manager; may be repeated; for a manager on another \
+        "--manager HOST:PORT...  connect to this manager; may be repeated; for a manager on another \
          host, join is simpler (run tcpmon-manager invite NAME there)",
-        "--key-file FILE  authenticate and encrypt the link with the key in this file (create one \
+        "--key-file FILE...  authenticate and encrypt the link with the key in this file (create one \
          with tcpmon-manager keygen --agent); may be repeated, once for each manager",
         "--name NAME  name of this agent; with a key, managers use the name in the key (default: \
          the host name)",
@@ -61,9 +61,9 @@ examples:
         "--flush D  write and send routine successes within this time, at most 10s; without this \
          option, they are written at once, and sent to a manager on another host within 10s; \
          failures and recoveries never wait",
-        "--allow CIDR  only probe addresses in this network, such as 10.0.0.0/8 or 2001:db8::/32, \
+        "--allow CIDR...  only probe addresses in this network, such as 10.0.0.0/8 or 2001:db8::/32, \
          whatever a manager configures; may be repeated (default: anything)",
-        "--deny CIDR  never probe addresses in this network; overrides --allow; may be repeated",
+        "--deny CIDR...  never probe addresses in this network; overrides --allow; may be repeated",
         "--alert FILE|URL  run this program or post to this webhook when no manager has been \
          connected for 150s, and when one reconnects; to hide the URL from other users, put it in a \
          file with mode 600",

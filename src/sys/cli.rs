@@ -31,10 +31,10 @@ const VERSION: &str = "--version  print the version (also -V)";
 /// A command-line option, parsed from its line in the help text.
 ///
 /// That line is the option's only definition. Two spaces separate the name and value placeholder
-/// from the description:
+/// from the description. If the placeholder ends with `...`, the option may be repeated:
 ///
 /// ```text
-/// --listen ADDR  where to listen; may be repeated (default: 127.0.0.1:1)
+/// --listen ADDR...  where to listen; may be repeated (default: 127.0.0.1:1)
 /// ```
 #[derive(Debug, Clone, Copy)]
 pub struct Opt {
@@ -43,16 +43,19 @@ pub struct Opt {
     /// The value's placeholder, such as `ADDR`. Empty for a flag.
     pub value: &'static str,
     pub help: &'static str,
+    pub is_repeatable: bool,
 }
 
 impl Opt {
     pub fn new(line: &'static str) -> Opt {
         let (head, help) = line.split_once("  ").unwrap_or((line, ""));
+        let is_repeatable = head.ends_with("...");
+        let head = head.trim_end_matches("...");
         let (name, value) = match head.rsplit_once(' ') {
             Some((name, value)) if !value.starts_with('-') => (name, value),
             _ => (head, ""),
         };
-        Opt { name, value, help }
+        Opt { name, value, help, is_repeatable }
     }
 
     /// Returns the default value stated in the description, if any.
@@ -239,7 +242,7 @@ fn into_utf8(arg: OsString) -> Result<String, String> {
 }
 
 /// Parses one option and adds it to `parsed`, taking its value from after `=` or from the next
-/// argument. An option can be given twice only if its help text says "may be repeated".
+/// argument.
 fn parse_option(
     arg: &str,
     rest: &mut impl Iterator<Item = String>,
@@ -250,7 +253,7 @@ fn parse_option(
     let Some(opt) = parsed.program.options().find(|opt| opt.name == name) else {
         return Err(unknown_option_error(parsed.program, name));
     };
-    if !opt.help.contains("may be repeated") && parsed.flag(opt.name) {
+    if !opt.is_repeatable && parsed.flag(opt.name) {
         return Err(format!("{name} is given twice"));
     }
     let value = match (opt.value.is_empty(), inline_value) {
@@ -298,7 +301,7 @@ pub fn help(program: &Program) -> String {
         out += &format!("\n{}", wrap_lines(program.more));
     }
     out += "\noptions:\n";
-    for Opt { name, value, help } in program.options() {
+    for Opt { name, value, help, .. } in program.options() {
         let mut head = format!("  {name} {value}").trim_end().to_string();
         // Put the option on its own line if it would run into the description column.
         if head.len() + 2 > HELP_INDENT {
@@ -379,7 +382,7 @@ mod tests {
         about: "does nothing, so that this text can be checked",
         usage: &["tcpmon-test sub [--listen ADDR]... [--quiet]", "tcpmon-test sub FILE"],
         opts: &[
-            "--listen ADDR  where to listen, told at such length that the line has to be broken; \
+            "--listen ADDR...  where to listen, told at such length that the line has to be broken; \
              may be repeated (default: 127.0.0.1:1)",
             "--quiet  say nothing",
             "--a-rather-long-option PLACEHOLDER  below",

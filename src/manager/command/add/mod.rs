@@ -51,7 +51,7 @@ pub const ADD: Program = Program {
     ],
     opts: &[
         "--group NAME  add the targets to this group",
-        "--set KEY=VALUE  give the targets a setting (see set --help); may be repeated",
+        "--set KEY=VALUE...  give the targets a setting (see set --help); may be repeated",
         "--dry-run  change nothing, and show every target that would be added",
         JSON,
         CONFIG_IN_USE,
