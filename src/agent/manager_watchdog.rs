@@ -226,6 +226,7 @@ fn message(
         manager: manager.clone(),
         test: false,
         listed_max: None,
+        saved_subject: None,
         events: vec![AlertEvent::new(change, text)],
     }
 }

@@ -26,8 +26,7 @@ pub const INTERNET_OR_LAN_DOWN: &str = "internet or LAN down";
 /// The cause of an outage in which the agent's host was off.
 pub const POWER_CUT_OR_REBOOT: &str = "power cut or reboot";
 pub const POOR: &str = "poor";
-/// What good news about a site adds while other trouble lasts.
-pub const STILL_POOR: &str = "still poor";
+/// What good news adds while short outages continue.
 pub const STILL_UNSTABLE: &str = "still unstable";
 pub const NAMES_RESOLVE_AGAIN: &str = "name resolution works again";
 pub const SILENCED: &str = "silenced";
@@ -237,6 +236,14 @@ impl fmt::Display for Diagnosis<'_> {
             Diagnosis::UpOnlyFrom(names) => write!(f, "up only from {}", list(names)),
         }
     }
+}
+
+/// What an event's text adds to good news, and its subject line must not leave out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Remark {
+    StillPoor,
+    StillUnstable,
+    NamesResolveAgain,
 }
 
 words! {

@@ -54,6 +54,9 @@ impl EventLog {
 
     /// Deletes the events that mention a target, group or agent that was removed with
     /// `remove --with-data`.
+    ///
+    /// It searches their whole text, because that is what must not be kept. Besides its subject, an event
+    /// can name others in an error that it quotes from an agent or a server.
     pub fn drop_forgotten(&mut self, catalogue: &Catalogue) {
         let Some(last) = self.0.last().cloned() else { return };
         self.0.retain(|event| {

@@ -144,5 +144,14 @@ fn test_notification(fleet: &Fleet, rule: &AlertRule, manager: Name) -> Notifica
     );
     let events = vec![AlertEvent { url: fleet.page.link_to(""), ..AlertEvent::new(change, text) }];
     let id = format!("{:016x}", clock::random());
-    Notification { id, at, alert: rule.name.clone(), manager, test: true, events, listed_max: None }
+    Notification {
+        id,
+        at,
+        alert: rule.name.clone(),
+        manager,
+        test: true,
+        events,
+        listed_max: None,
+        saved_subject: None,
+    }
 }

@@ -339,7 +339,7 @@ fn describe_lost_sites(
 
     let (unstable, cut_off): (Vec<&SiteLoss>, Vec<&SiteLoss>) =
         ongoing.iter().partition(|loss| is_between_losses(board, target, loss));
-    if cut_off.is_empty() && change.was.condition == Condition::Partly {
+    if is_only_unstable(board, target, change, names.audience) {
         let rest = format!(
             "is {STILL_UNSTABLE} from {}; it answers there at the moment",
             list_sites(&unstable, names)
@@ -368,6 +368,20 @@ fn describe_lost_sites(
         text += "the all-clear will wait until it stays reachable";
     }
     text
+}
+
+/// Returns whether `change` updates a partial outage whose remaining sites all reach the target at the moment.
+pub(super) fn is_only_unstable(
+    board: &Board,
+    target: TargetNo,
+    change: &Change,
+    audience: &Selection,
+) -> bool {
+    let mut ongoing = lost_sites(board, target, change, audience);
+    ongoing.retain(|loss| loss.until.is_none());
+    change.was.condition == Condition::Partly
+        && !ongoing.is_empty()
+        && ongoing.iter().all(|loss| is_between_losses(board, target, loss))
 }
 
 /// Returns whether the site of `loss` reaches the target, but that recovery has yet to last.

@@ -21,10 +21,11 @@ use crate::manager::evaluate::layout::TargetNo;
 use crate::model::Wall;
 use crate::model::alert::{AgentView, AlertEvent, Change, Condition, Subject};
 use crate::model::symptom::{LineCondition, LossPlace};
-use crate::model::wording::{FailedPart, Problem, STILL_UNSTABLE};
+use crate::model::wording::{FailedPart, Problem, Remark, STILL_UNSTABLE};
 use change::{
     SHORT_ONES_OMITTED, describe_change, describe_damping, describe_time, is_about_notice,
-    is_between_losses, lost_sites, sites_of_past_loss, unstable_sites, visible_failure,
+    is_between_losses, is_only_unstable, lost_sites, sites_of_past_loss, unstable_sites,
+    visible_failure,
 };
 use site::{SiteText, line_conditions};
 
@@ -73,6 +74,9 @@ impl Wording for BoardView<'_> {
             return event;
         }
         let Some(subject) = board.find_subject(&event.subject) else { return event };
+        if let SubjectIndex::Agent(agent) = subject {
+            event.remark = SiteText { board, agent, change: &event, names, now: self.now }.remark();
+        }
         let Some(target) = subject.target() else { return event };
         let sites = match subject {
             SubjectIndex::Target(_) => {
@@ -85,6 +89,9 @@ impl Wording for BoardView<'_> {
                 unstable_sites(board, target, &event.change, names)
             }
             SubjectIndex::PartialOutage(_) => {
+                if is_only_unstable(board, target, &event, audience) {
+                    event.remark = Some(Remark::StillUnstable);
+                }
                 let mut losses = lost_sites(board, target, &event.change, audience);
                 losses.retain(|loss| loss.until.is_some() == event.is.is_fine());
                 if losses.iter().any(|loss| !is_between_losses(board, target, loss)) {
@@ -129,6 +136,7 @@ impl Wording for BoardView<'_> {
             details.push(format!("the latest outage has lasted {length}"));
         }
         if change.is.is_fine() && change.subject.names_target() && verdict.notice().is_some() {
+            event.remark = Some(Remark::StillUnstable);
             details.push(format!("it is {STILL_UNSTABLE}, and {SHORT_ONES_OMITTED}"));
         }
         details.extend(describe_damping(self.board, change));

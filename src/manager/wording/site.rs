@@ -84,7 +84,7 @@ impl SiteText<'_> {
     }
 
     /// If the change ends a failure of the name servers, returns a suffix with the report's length.
-    fn describe_lookups(&self) -> Option<String> {
+    pub fn describe_lookups(&self) -> Option<String> {
         let trouble = self.change.previous_span();
         let failure = self.timeline().unresolved_at(trouble.from)?;
         let length = self.names.length(failure.until.min(trouble.until).since(failure.from));

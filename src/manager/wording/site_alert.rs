@@ -83,10 +83,11 @@ impl SiteText<'_> {
         }
     }
 
-    /// Adds any trouble that remains to good `news`, after a `conjunction`. A lock screen shows only the news.
-    fn with_remainder(&self, news: String, conjunction: &str) -> String {
-        let Some(Remainder { place, state }) = self.remainder() else { return news };
-        if news.starts_with(&self.path_part(place)) {
+    /// Adds any trouble that remains to good `news` about a `part`, after a `conjunction`. A lock screen shows
+    /// only the news.
+    fn with_remainder(&self, news: String, part: &str, conjunction: &str) -> String {
+        let Some(Remainder { place, state, .. }) = self.remainder() else { return news };
+        if part == self.path_part(place) {
             format!("{news}, {conjunction} {state}")
         } else {
             format!("{news}, {conjunction} the {} {state}", noun(place))
@@ -134,9 +135,10 @@ impl SiteText<'_> {
     fn unstable_clauses(&self) -> Vec<String> {
         let mut clauses = if self.change.ends_site_outage() {
             let outages = self.ended_outages();
-            let news = format!("{} is back, but unstable", self.culprit(&outages));
+            let culprit = self.culprit(&outages);
+            let news = format!("{culprit} is back, but unstable");
             let news = with_power_cut(news, &outages);
-            self.with_causes(self.with_remainder(news, "and"), &outages)
+            self.with_causes(self.with_remainder(news, &culprit, "and"), &outages)
         } else {
             let outages = self.outages_since(self.change.is.since);
             let news = format!("{} is unstable", self.culprit(&outages));
@@ -154,7 +156,7 @@ impl SiteText<'_> {
         let outages = self.summed_outages();
         let culprit = self.culprit(&outages);
         let news = if self.remainder().is_some() {
-            self.with_remainder(format!("{culprit} has had no further outage"), "but")
+            self.with_remainder(format!("{culprit} has had no further outage"), &culprit, "but")
         } else {
             format!("{culprit} is stable again{}", self.after_episode())
         };
@@ -167,7 +169,7 @@ impl SiteText<'_> {
         let culprit = self.culprit(&outages);
         if let (Some(_), [cause]) = (network_part(&outages), &self.causes(&outages)[..]) {
             let news = format!("{culprit} was down for {}", cause.length);
-            let mut clauses = vec![self.with_remainder(news, "and")];
+            let mut clauses = vec![self.with_remainder(news, &culprit, "and")];
             clauses.extend(cause.evidence.clone());
             if self.has_outlasted(&outages) {
                 clauses.push(format!("the site is back{}", self.lasted("after")));
@@ -182,7 +184,7 @@ impl SiteText<'_> {
         };
         let news = with_power_cut(news, &outages);
         let conjunction = if self.change.is_past() { "and" } else { "but" };
-        let news = self.with_remainder(news, conjunction);
+        let news = self.with_remainder(news, &culprit, conjunction);
         if let [Cause { first, length, .. }] = &self.causes(&outages)[..] {
             let repeats_length = self.lasted("for") == format!(" for {length}");
             if first.cause == SiteCause::Unknown && repeats_length {
@@ -216,7 +218,7 @@ impl SiteText<'_> {
             format!("{internet} was on its backup line{}", self.lasted("for"))
         } else if self.change.is.is_fine() {
             let news = format!("{internet} is back on its main line{}", self.lasted("after"));
-            self.with_remainder(news, "but")
+            self.with_remainder(news, &internet, "but")
         } else {
             format!("{internet} is on its backup line")
         }
@@ -231,8 +233,11 @@ impl SiteText<'_> {
             // An incident is resolved with the severe period, even if the episode goes on.
             let is_over = !self.live().site.episodes.is_poor() && self.remainder().is_none();
             let state = if is_over { "back to normal" } else { "within its limits again" };
-            let news =
-                self.with_remainder(format!("{part} is {state}{}", self.after_episode()), "but");
+            let news = self.with_remainder(
+                format!("{part} is {state}{}", self.after_episode()),
+                &part,
+                "but",
+            );
             let mut clauses = self.with_causes(news, &self.summed_outages());
             clauses.splice(1..1, self.describe_poor_time());
             return clauses;

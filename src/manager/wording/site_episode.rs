@@ -9,13 +9,14 @@ use crate::manager::evaluate::site::{DegradedPeriod, SiteOutage, Total, is_of_ba
 use crate::model::alert::{Condition, Subject};
 use crate::model::maintenance::Span;
 use crate::model::symptom::{Extent, LossPlace, Symptom};
-use crate::model::wording::{STILL_POOR, STILL_UNSTABLE};
+use crate::model::wording::{Remark, STILL_UNSTABLE};
 
 /// Trouble that outlasts a recovery.
 pub(super) struct Remainder {
     pub place: LossPlace,
     /// The words that follow the name of that part, such as `is still poor`.
     pub state: String,
+    pub remark: Option<Remark>,
 }
 
 impl SiteText<'_> {
@@ -73,13 +74,23 @@ impl SiteText<'_> {
         clauses
     }
 
+    /// Returns what the text of an alert adds, if the change is a recovery.
+    pub fn remark(&self) -> Option<Remark> {
+        match self.change.was.condition {
+            _ if !self.change.is.is_fine() => None,
+            Condition::Trouble => self.describe_lookups().and(Some(Remark::NamesResolveAgain)),
+            Condition::DegradedEarlier | Condition::BackupEarlier => None,
+            _ => self.remainder()?.remark,
+        }
+    }
+
     /// Returns the worst trouble that outlasts this recovery, if any.
     pub fn remainder(&self) -> Option<Remainder> {
         let line = self.board.agents.line(self.agent, self.now);
         if let Some(place) = self.poor_place() {
-            let mut state = format!("is {STILL_POOR}");
+            let mut state = "is still poor".to_string();
             state.extend(describe_extents(line.extents()).map(|figures| format!(": {figures}")));
-            return Some(Remainder { place, state });
+            return Some(Remainder { place, state, remark: Some(Remark::StillPoor) });
         }
 
         let change = self.change;
@@ -88,7 +99,8 @@ impl SiteText<'_> {
         let ends_outage = is_of_outages && change.was.condition != Condition::Flapping;
         let figures = describe_extents(line.noticeable_extents()).filter(|_| !ends_outage);
         let site = &self.live().site;
-        let state = if !is_of_outages && site.steadiness.has_problem() {
+        let is_unstable = !is_of_outages && site.steadiness.has_problem();
+        let state = if is_unstable {
             format!("is {STILL_UNSTABLE}")
         } else if line.is_backup == Some(true) {
             "is on its backup line".to_string()
@@ -98,7 +110,11 @@ impl SiteText<'_> {
                 figures.filter(|_| !matches!(change.subject, Subject::Backup(_)))?
             )
         };
-        Some(Remainder { place: LossPlace::Line, state })
+        Some(Remainder {
+            place: LossPlace::Line,
+            state,
+            remark: is_unstable.then_some(Remark::StillUnstable),
+        })
     }
 }
 

@@ -93,7 +93,7 @@ impl Field for Notification {
         if events.is_empty() {
             return Err("there are no events".to_string());
         }
-        Ok(Notification {
+        let mut message = Notification {
             id: value.field("id")?,
             at: value.field("at")?,
             alert: value.field("alert")?,
@@ -101,7 +101,11 @@ impl Field for Notification {
             test: value.field::<Option<bool>>("test")?.unwrap_or_default(),
             events,
             listed_max: None,
-        })
+            saved_subject: None,
+        };
+        let subject: Option<String> = value.field("subject")?;
+        message.saved_subject = subject.filter(|subject| *subject != message.subject());
+        Ok(message)
     }
 
     fn write(&self, out: &mut String) {
@@ -173,6 +177,7 @@ impl Field for AlertEvent {
             // A later release may know more problems.
             problem: value.field("problem").unwrap_or_default(),
             cause: value.field("cause").unwrap_or_default(),
+            remark: None,
             symptoms: value.field("symptoms").unwrap_or_default(),
             is_reminder: value.field::<Option<bool>>("reminder")?.unwrap_or_default(),
             url: value.field("url")?,
@@ -271,9 +276,7 @@ mod tests {
         let up = |name: &str| target(name, "up", "down", "");
         let down = |name: &str| target(name, "down", "up", "");
         let pi = agent("pi", "uplink down", "connected", "");
-        let resolves = |name: &str| {
-            agent(name, "connected", "trouble", "").replace("tells", "name resolution works again")
-        };
+
         let certificate = event("certificate", ("target", "web"), ("good", "certificate"), "");
         let many: Vec<String> = ["a", "b", "c", "d", "e", "f", "g"].map(down).into();
         for (events, expected) in [
@@ -290,10 +293,6 @@ mod tests {
                 "pi, shed: internet down",
             ),
             (vec![agent("pi", "connected", "trouble", "")], "pi works again"),
-            (
-                vec![resolves("north"), agent("pi", "connected", "trouble", ""), resolves("south")],
-                "north, south: name resolution works again; pi works again",
-            ),
             (
                 vec![event("agent", ("receiver", "mail"), ("trouble", "good"), "")],
                 "mail reaches nobody",
@@ -312,6 +311,55 @@ mod tests {
         }
         let test = Notification { test: true, ..message(&[DB]) };
         assert_eq!(test.subject(), "test of alert ops by hq");
+    }
+
+    #[test]
+    fn a_remark_changes_the_subject_which_survives_saving() {
+        use crate::model::wording::Remark;
+
+        let agents = ["north", "south"].map(|name| agent(name, "connected", "trouble", ""));
+        let lines =
+            ["north", "south"].map(|name| event("agent", ("line", name), ("up", "degraded"), ""));
+        let targets = ["db", "web"].map(|name| target(name, "up", "down", ""));
+        for (events, remark, expected) in [
+            (&agents, Remark::NamesResolveAgain, "north, south: name resolution works again"),
+            (&lines, Remark::StillPoor, "north, south: better, but still poor"),
+            (&lines, Remark::StillUnstable, "north, south: better, but still unstable"),
+            (&targets, Remark::StillUnstable, "db, web up, but still unstable"),
+        ] {
+            let mut message = message(&[&events[0], &events[1]]);
+            message.events.iter_mut().for_each(|event| event.remark = Some(remark));
+            assert_eq!(message.subject(), expected);
+            let line = message.json();
+            assert_eq!(Notification::read(&parse(line.as_bytes()).unwrap()).unwrap().json(), line);
+        }
+    }
+
+    #[test]
+    fn words_in_an_events_text_do_not_change_the_subject() {
+        let up = target("db", "up", "down", "").replace("more", "still down: still unstable");
+        assert_eq!(subject(&[up]), "db up");
+    }
+
+    #[test]
+    fn a_lines_conditions_are_stored_under_the_words_of_targets() {
+        for (key, word, expected) in [
+            ("line", "slow", Condition::SeverelyDegraded),
+            ("line", "partly up", Condition::MildlyDegraded),
+            ("line", "down", Condition::DegradedEarlier),
+            ("backup", "partly up", Condition::OnBackup),
+            ("backup", "down", Condition::BackupEarlier),
+            ("agent", "down", Condition::Down),
+            ("target", "slow", Condition::Slow),
+            ("places", "partly up", Condition::Partly),
+        ] {
+            let was = format!(r#""was":["{word}",1]"#);
+            let line =
+                format!(r#"{{"on":"agent","subject":{{"{key}":"pi"}},{was},"is":["fine",2]}}"#);
+            let change = Change::read(&parse(line.as_bytes()).unwrap()).unwrap();
+            assert_eq!(change.was.condition, expected);
+            assert!(change.json().contains(&was), "{line}");
+        }
     }
 
     #[test]

@@ -13,7 +13,7 @@ use crate::base::secret::{Environment, HeaderTemplate};
 use crate::base::units::HttpUrl;
 use crate::model::maintenance::{Pattern, Span};
 use crate::model::symptom::Symptom;
-use crate::model::wording::{Closure, FailedPart, Problem};
+use crate::model::wording::{Closure, FailedPart, Problem, Remark};
 use crate::model::{FailureKind, Name, TargetAddress, Wall};
 
 mod condition;
@@ -472,6 +472,8 @@ pub struct AlertEvent {
     pub problem: Option<Problem>,
     /// What had failed, if the event ends an outage of a site.
     pub cause: Option<FailedPart>,
+    /// What qualifies good news. It is saved as part of the [subject line](Notification::saved_subject).
+    pub remark: Option<Remark>,
     /// What is or was wrong with a degraded line.
     pub symptoms: Vec<Symptom>,
     /// Whether the event only repeats a problem that the receiver knows.
@@ -532,6 +534,9 @@ pub struct Notification {
     /// If set, the maximum number of events listed in the message's text and JSON. Any further
     /// events are only counted.
     pub listed_max: Option<usize>,
+    /// The subject line of a message that was read from JSON, if its events alone would give another.
+    /// A retry after a restart or an upgrade therefore has the same one.
+    pub saved_subject: Option<String>,
 }
 
 impl AlertEvent {
@@ -549,6 +554,7 @@ impl AlertEvent {
             urgent: None,
             problem: None,
             cause: None,
+            remark: None,
             symptoms: Vec::new(),
             is_reminder: false,
             url: None,

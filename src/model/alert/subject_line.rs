@@ -3,7 +3,7 @@
 use super::{AlertEvent, Condition, EventKind, Notification, Subject};
 use crate::base::text;
 use crate::base::units::format_spaced_length;
-use crate::model::wording::{NAMES_RESOLVE_AGAIN, Problem, STILL_POOR, STILL_UNSTABLE};
+use crate::model::wording::{NAMES_RESOLVE_AGAIN, Problem, Remark};
 use crate::model::{Wall, millis};
 
 /// Maximum number of names listed per state.
@@ -14,6 +14,9 @@ impl Notification {
     pub fn subject(&self) -> String {
         if self.test {
             return format!("test of alert {} by {}", self.alert, self.manager);
+        }
+        if let Some(subject) = &self.saved_subject {
+            return text::escape(subject).into_owned();
         }
         let mut groups: Vec<Vec<&AlertEvent>> = Vec::new();
         for event in &self.events {
@@ -40,17 +43,18 @@ impl AlertEvent {
             return closure.describe();
         }
         let is_fine = self.is.is_fine();
-        let remains = |trouble| is_fine && self.site_news().is_some_and(|it| it.contains(trouble));
+        let is_still_unstable = self.remark == Some(Remark::StillUnstable);
         match self.subject {
             _ if self.is.condition == Condition::Gone => "no longer watched",
-            _ if remains(STILL_POOR) => "better, but still poor",
-            _ if remains(STILL_UNSTABLE) => "better, but still unstable",
+            _ if self.remark == Some(Remark::NamesResolveAgain) => NAMES_RESOLVE_AGAIN,
+            _ if self.remark == Some(Remark::StillPoor) => "better, but still poor",
+            _ if is_still_unstable && self.subject.is_site() => "better, but still unstable",
             Subject::Locations(_) if self.is_past() => "was unreachable",
             Subject::Locations(_) if self.is.condition == Condition::Flapping => "unstable",
             Subject::Locations(_) if is_fine && self.was.condition == Condition::Flapping => {
                 "stable again"
             }
-            Subject::Locations(_) if self.why.is_none() && self.text.contains(STILL_UNSTABLE) => {
+            Subject::Locations(_) if self.why.is_none() && is_still_unstable => {
                 "reachable, but still unstable"
             }
             Subject::Locations(_) if is_fine && !self.sites.is_empty() => "reachable again",
@@ -85,12 +89,10 @@ impl AlertEvent {
             (Condition::Flapping, _) if self.ends_site_outage() => "back, but unstable",
             (Condition::Flapping, _) => "unstable",
             (Condition::Partly, _) => "unreachable from some sites",
-            (Condition::Fine, Condition::Trouble) if self.text.contains(NAMES_RESOLVE_AGAIN) => {
-                NAMES_RESOLVE_AGAIN
-            }
+
             (Condition::Fine, Condition::Trouble) => "works again",
             (Condition::Fine, Condition::Flapping) => "up and stable again",
-            (Condition::Fine, Condition::Down) if self.text.contains(STILL_UNSTABLE) => {
+            (Condition::Fine, Condition::Down) if self.remark == Some(Remark::StillUnstable) => {
                 "up, but still unstable"
             }
             (Condition::Fine, Condition::Slow) => "up after being slow",
@@ -157,7 +159,7 @@ fn list_with_state(events: &[&AlertEvent]) -> String {
     let first = events[0];
     let has_colon = first.is.condition == Condition::Away
         || first.site_news().is_some()
-        || first.state_words() == NAMES_RESOLVE_AGAIN;
+        || first.remark == Some(Remark::NamesResolveAgain);
     let mut part = text::format_list(&names, NAMES_MAX);
     part += if has_colon { ": " } else { " " };
     part += first.state_words();

@@ -193,6 +193,7 @@ fn an_outage_may_end_in_only_one_message() {
         manager: name("main"),
         test: false,
         listed_max: None,
+        saved_subject: None,
         events: vec![event(change)],
     };
     let mut notified = Notified::default();

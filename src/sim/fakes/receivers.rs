@@ -105,6 +105,7 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
         test: false,
         events: vec![event],
         listed_max: None,
+        saved_subject: None,
     };
     let kept = ReceiverState { in_flight: Some(waits), ..ReceiverState::default() };
     StateFile::new(manager.data().join("alerts/chat.json"), "state").save(&kept).unwrap();

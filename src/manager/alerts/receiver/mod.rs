@@ -374,6 +374,7 @@ impl Receiver {
                 test: false,
                 events,
                 listed_max: None,
+                saved_subject: None,
             };
             // A message that bypasses the `group_wait` period doesn't restart it.
             let grouping_since = self.waiting_since;

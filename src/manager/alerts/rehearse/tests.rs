@@ -24,6 +24,7 @@ fn message(at: u64, change: Change, text: &str) -> Notification {
         manager: name("main"),
         test: false,
         listed_max: None,
+        saved_subject: None,
         events: vec![event],
     }
 }

@@ -4,7 +4,7 @@ use super::super::simulated::ask_with_token;
 use super::golden::{GROUP_TOKEN, OPERATOR_TOKEN, after_an_hour};
 use super::*;
 use crate::fleet::Selection;
-use crate::manager::board::{AlertSource, BoardView};
+use crate::manager::board::{BoardView, Wording};
 use crate::model::alert::{Change, Condition, Notification, Subject, Urgency};
 use crate::net::http::reply::Reply;
 
@@ -108,6 +108,7 @@ fn message(web: &Web, [subject, was, is]: [&str; 3], audience: &Selection) -> No
         test: kind == "test",
         events: vec![event],
         listed_max: None,
+        saved_subject: None,
     }
 }
 

@@ -109,6 +109,7 @@ fn collect_echoes() -> Echoes {
             test: true,
             events: Vec::new(),
             listed_max: None,
+            saved_subject: None,
         };
         let outcome = deliver(
             &Dialer::new(&resolver),
