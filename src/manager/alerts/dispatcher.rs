@@ -259,7 +259,7 @@ fn configure(receiver: &mut Receiver, fleet: &Fleet, now: Wall) -> Option<String
 }
 
 fn log_delivery(message: &Notification) {
-    let urgency = message.urgency().describe();
+    let urgency = message.urgency();
     log::line(format_args!("sent to {} ({urgency}): {}", message.alert, message.subject()));
 }
 

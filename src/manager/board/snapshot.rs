@@ -369,13 +369,9 @@ impl Board {
         self.partial_snapshot(perspective, now, 0, usize::MAX)
     }
 
-    /// Returns a snapshot for a screen, with the details of at most `count` targets, starting at index
-    /// `first` in display order. The totals still cover all targets.
-    pub fn snapshot_page(&self, now: Wall, first: usize, count: usize) -> Snapshot {
-        self.partial_snapshot(Perspective::Screen, now, first, count)
-    }
-
-    fn partial_snapshot(
+    /// Returns a snapshot with the details of at most `count` targets, starting at index `first` in display
+    /// order. The totals still cover all targets.
+    pub fn partial_snapshot(
         &self,
         perspective: Perspective,
         now: Wall,
@@ -736,7 +732,9 @@ impl AgentStatus {
         if self.is_connected() && self.line.state == LineState::Degraded {
             let label = self.line.place().label();
             // The loss is shown with every agent.
-            let symptoms = self.name_symptoms().filter(|names| names != Symptom::Loss.name());
+            let mut all = self.line.symptoms.values();
+            let is_only_loss = all.all(|period| period.condition.symptom == Symptom::Loss);
+            let symptoms = self.name_symptoms().filter(|_| !is_only_loss);
             notes.push(symptoms.map_or(label.to_string(), |names| format!("{label} with {names}")));
         }
         if self.is_connected() && self.line.is_backup == Some(true) {

@@ -44,29 +44,22 @@ words! {
     }
 }
 
-/// How much attention a message demands. Each format maps this to its own levels.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Urgency {
-    /// Nothing is wrong, or no longer.
-    Info,
-    /// Something works less well than it should, or part of the monitoring has failed.
-    Warning,
-    /// A target or a site is down, or there is no contact with a site or the manager.
-    Urgent,
+words! {
+    /// How much attention a message demands. Each format maps this to its own levels.
+    pub enum Urgency {
+        /// Nothing is wrong, or no longer.
+        Info = "info",
+        /// Something works less well than it should, or part of the monitoring has failed.
+        Warning = "warning",
+        /// A target or a site is down, or there is no contact with a site or the manager.
+        Urgent = "urgent",
+    }
 }
 
 impl Urgency {
     /// Returns whether a message is meant to wake its reader.
     pub fn wakes(self) -> bool {
         self == Urgency::Urgent
-    }
-
-    pub fn describe(self) -> &'static str {
-        match self {
-            Urgency::Info => "info",
-            Urgency::Warning => "warning",
-            Urgency::Urgent => "urgent",
-        }
     }
 }
 

@@ -126,7 +126,7 @@ impl Chain {
             if target.is_some_and(|target| target.as_str() == "sales") {
                 let site = agent.map(|agent| format!("@{agent}")).unwrap_or_default();
                 lines.push(match urgency {
-                    Some(urgency) => format!("{kind}{site} {}", urgency.describe()),
+                    Some(urgency) => format!("{kind}{site} {urgency}"),
                     None => format!("({kind}{site})"),
                 });
             }

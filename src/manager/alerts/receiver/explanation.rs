@@ -37,7 +37,9 @@ impl Receiver {
     /// Returns the last delivered message about `subject`, if it is still remembered.
     pub fn last_told(&self, subject: &Subject) -> Option<&Notified> {
         let latest = match subject {
-            Subject::Target(name) => self.last_reported(name),
+            Subject::Target(name) => {
+                self.state.latest.iter().rfind(|(known, _)| known == name).map(|(_, told)| told)
+            }
             _ => self
                 .state
                 .latest_others

@@ -602,14 +602,6 @@ impl Receiver {
         self.state.in_flight.clone()
     }
 
-    /// Returns the last condition that was reported for `target`, if it is still remembered.
-    pub fn last_reported(&self, target: &Name) -> Option<&Notified> {
-        let latest = self.state.latest.iter().flatten().rfind(|(known, _)| known == target);
-        latest
-            .map(|(_, reported)| reported)
-            .or(self.state.notified.get(&Subject::Target(target.clone())))
-    }
-
     /// Returns whether the message in flight must be abandoned instead of being sent, because it is
     /// overtaken or too old, or because the quiet hours have begun.
     fn is_outdated(&self, now: Wall) -> bool {

@@ -43,7 +43,7 @@ impl Receiver {
     /// Returns the recipients that the mail server refused, if it accepted the latest message for
     /// only some of them.
     pub fn refused_recipients(&self) -> &[RefusedRecipient] {
-        self.state.recipients.as_ref().map_or(&[], |recipients| &recipients.refused)
+        &self.state.recipients.refused
     }
 
     /// Returns the receiver's condition and its last delivery error, which is empty if there is
@@ -160,9 +160,6 @@ impl Receiver {
         receipt: &Receipt,
         now: Wall,
     ) -> Vec<String> {
-        if self.state.recipients.is_none() && receipt.refused.is_empty() {
-            return Vec::new();
-        }
         let mut log_lines = Vec::new();
         for refused in &receipt.refused {
             if !self.refused_recipients().iter().any(|previous| previous.address == refused.address)
@@ -170,7 +167,7 @@ impl Receiver {
                 log_lines.push(format!("alert {}: {refused}", self.rule.name));
             }
         }
-        self.state.recipients.get_or_insert_default().record_receipt(attempt, receipt, now);
+        self.state.recipients.record_receipt(attempt, receipt, now);
         self.save_at = Some(now);
         log_lines
     }
@@ -192,8 +189,8 @@ impl Receiver {
             }
             Err(failure) => failure,
         };
-        if let (Some(recipients), false) = (&mut self.state.recipients, attempt.message.test) {
-            recipients.record_failure(attempt, failure, now);
+        if !attempt.message.test {
+            self.state.recipients.record_failure(attempt, failure, now);
         }
 
         let text = match failure.retry {
@@ -240,7 +237,7 @@ impl Receiver {
     /// is due. The caller must report the result with [`Receiver::record_extra_attempt`].
     pub fn deferred_attempt(&self, now: Wall) -> Option<Attempt> {
         self.deferred_at(now).filter(|at| *at <= now)?;
-        self.state.recipients.as_ref()?.due(now)
+        self.state.recipients.due(now)
     }
 
     /// Returns when a message is next due to be resent to recipients that the mail server refused.
@@ -250,7 +247,7 @@ impl Receiver {
         if self.disabled.is_some() || self.delivery != Delivery::Idle {
             return None;
         }
-        let due = self.state.recipients.as_ref()?.next_at()?;
+        let due = self.state.recipients.next_at()?;
         Some(self.quiet_until(due.max(now)).unwrap_or(due))
     }
 }

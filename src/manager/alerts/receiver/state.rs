@@ -82,7 +82,7 @@ pub struct ReceiverState {
     pub named_at: Option<Wall>,
     /// The targets that were most recently reported to this receiver, each with its last reported
     /// condition. The list is oldest first, and holds at most `LATEST_MAX` targets.
-    pub latest: Option<Vec<(Name, Notified)>>,
+    pub latest: Vec<(Name, Notified)>,
     /// The same for the other subjects of targets, and for those of sites.
     pub latest_others: Vec<(Subject, Notified)>,
     /// The open incidents that have been reported to the receiver. Each incident is a set of
@@ -90,9 +90,8 @@ pub struct ReceiverState {
     pub incidents: Vec<Incident>,
     /// The value that replaces `incidents` once the pending message has been delivered.
     pub incidents_in_flight: Vec<Incident>,
-    /// Tracks the e-mail recipients that the mail server refused. `None` if it has never refused
-    /// one.
-    pub recipients: Option<Recipients>,
+    /// Tracks the e-mail recipients that the mail server refused.
+    pub recipients: Recipients,
     /// The start and end of the last problem of each site whose recovery was reported. The agent's
     /// records may reveal that problem only later, and it must not be reported again then.
     pub site_problems: Vec<(Subject, (Wall, Wall))>,
@@ -174,8 +173,9 @@ impl Notified {
 }
 
 object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered,
-    delivered_at, failing, failing_ms or 0, not_before, named_at, latest, incidents or Vec::new(),
-    incidents_in_flight or Vec::new(), recipients, site_problems or Vec::new(),
+    delivered_at, failing, failing_ms or 0, not_before, named_at, latest or Vec::new(),
+    incidents or Vec::new(), incidents_in_flight or Vec::new(),
+    recipients or Recipients::default(), site_problems or Vec::new(),
     opened or BTreeMap::new(), server, latest_others or Vec::new(), warnings_in_flight or Vec::new());
 
 /// A receiver's file, as any release saved it.
@@ -376,7 +376,7 @@ impl ReceiverState {
 
     /// Remembers the condition that the message in flight reports for each target and site.
     pub(super) fn record_latest(&mut self, now: Wall) {
-        let latest = self.latest.get_or_insert_default();
+        let latest = &mut self.latest;
         // Iterate in reverse, because a message lists a target's current state before its past
         // outages. The current state is then stored last, and overwrites the outages.
         for event in self.in_flight.iter().flat_map(|message| message.events.iter().rev()) {
@@ -424,7 +424,7 @@ impl ReceiverState {
         }
         let current_name = |name: &Name| catalogue.current_name(name, named_at);
         let mut needs_saving = false;
-        for (target, _) in self.latest.iter_mut().flatten() {
+        for (target, _) in &mut self.latest {
             *target = current_name(target);
             needs_saving = true;
         }
@@ -464,9 +464,9 @@ impl ReceiverState {
     }
 
     pub(super) fn forget_former_recipients(&mut self, rule: &AlertRule) {
-        match (&rule.method, &mut self.recipients) {
-            (DeliveryMethod::Mail(mail), Some(recipients)) => recipients.retain(&mail.to),
-            (_, recipients) => *recipients = None,
+        match &rule.method {
+            DeliveryMethod::Mail(mail) => self.recipients.retain(&mail.to),
+            _ => self.recipients = Recipients::default(),
         }
     }
 }

@@ -1214,7 +1214,7 @@ fn a_rename_in_the_receivers_state_is_saved_once() {
     let text =
         br#"{"agent":"a","cause":"away","reason":"","since":1,"notified_at":1,"targets":["db"]}"#;
     let incidents = vec![Field::read(&json::parse(text).unwrap()).unwrap()];
-    let latest = Some(vec![(name("db"), notified_of("db").notified[&subject("db")])]);
+    let latest = vec![(name("db"), notified_of("db").notified[&subject("db")])];
     let empty = ReceiverState { named_at: Some(at(1)), ..ReceiverState::default() };
     let catalogue = renamed_in("shop");
     let all = Selection::default();

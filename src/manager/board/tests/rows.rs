@@ -271,9 +271,9 @@ fn rows_are_listed_worst_first_and_in_pages() {
     play.rows(10, "x", "++.x ++.x ++.x");
     let names = |s: &Snapshot| -> String { s.rows.iter().map(|r| r.target.as_str()).collect() };
     assert_eq!(names(&play.board.snapshot(at(31))), "dcab");
-    let page = play.board.snapshot_page(at(31), 1, 2);
+    let page = play.board.partial_snapshot(Perspective::Screen, at(31), 1, 2);
     assert_eq!((names(&page).as_str(), page.total), ("ca", 4));
-    assert_eq!(play.board.snapshot_page(at(31), 9, 2).rows, []);
+    assert_eq!(play.board.partial_snapshot(Perspective::Screen, at(31), 9, 2).rows, []);
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::base::sort::CompactSort;
 use crate::base::text;
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_incident_length, pluralize};
-use crate::manager::board::{Board, Event, Snapshot, TargetStatus};
+use crate::manager::board::{Board, Event, Perspective, Snapshot, TargetStatus};
 use crate::manager::view::line::worst_first;
 use crate::manager::view::locations::{StateClass, class};
 use crate::manager::view::tally::Tally;
@@ -106,7 +106,8 @@ fn draw(
     let rows = page_rows(size) - if site_rows > 0 { site_rows + SITES_FRAME_LINES } else { 0 };
     let pages = board.target_count().div_ceil(rows).max(1);
     let page = page.rem_euclid(pages as i32) as usize;
-    let mut snapshot = board.snapshot_page(now, page * rows, rows + OTHERS_MAX);
+    let mut snapshot =
+        board.partial_snapshot(Perspective::Screen, now, page * rows, rows + OTHERS_MAX);
     snapshot.zone = zone.unwrap_or(snapshot.zone);
     let targets = snapshot.targets_by_severity();
     let (shown, overflow) = targets.split_at(targets.len().min(rows));
