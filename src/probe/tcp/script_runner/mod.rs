@@ -268,10 +268,10 @@ fn unmet(expect: &Expect, why: FailureKind, outcome: &str) -> ScriptError {
 fn http_error(expect: &Expect, response: &[u8]) -> Option<String> {
     let expected = expected_statuses(expect)?;
     let status = escape(http_status(response)?);
-    if expected == "2xx or 3xx" {
+    if expected == ["2xx", "3xx"] {
         return Some(status);
     }
-    Some(format!("{status}, expected {expected}"))
+    Some(format!("{status}, expected {}", expected.join(" or ")))
 }
 
 /// Returns the message and SQLSTATE of a PostgreSQL ErrorResponse, which may follow
@@ -295,9 +295,9 @@ fn http_status(response: &[u8]) -> Option<&[u8]> {
     Some(&status[..status.len().min(SHOWN_BYTES_MAX)])
 }
 
-/// Formats the expected HTTP statuses, such as `2xx or 3xx`. Returns `None` if the step expects
+/// Lists the expected HTTP statuses, such as `2xx` and `3xx`. Returns `None` if the step expects
 /// anything other than status lines.
-fn expected_statuses(expect: &Expect) -> Option<String> {
+fn expected_statuses(expect: &Expect) -> Option<Vec<String>> {
     let digits = expect.start.iter().filter_map(|pattern| pattern.strip_prefix(b"HTTP/1.1 "));
     let code = |digits: &[u8]| format!("{:x<3}", String::from_utf8_lossy(digits.trim_ascii()));
     let codes: Vec<String> = digits.map(code).collect();
@@ -307,7 +307,7 @@ fn expected_statuses(expect: &Expect) -> Option<String> {
     if codes.is_empty() || !expect.anywhere.is_empty() || expect.start.len() != 2 * codes.len() {
         return None;
     }
-    Some(codes.join(" or "))
+    Some(codes)
 }
 
 fn excerpt(bytes: &[u8]) -> String {
