@@ -207,8 +207,8 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
     let managers = std::mem::take(&mut options.managers);
     let web = options.web.take();
     let alert = options.alert.take();
-    let resolver = Resolver::default().with_control();
-    let agent = start(dir, options, resolver.clone())?;
+    let agent = start(dir, options, Resolver::default().with_control())?;
+    let resolver = Resolver::default();
 
     if let Err(error) = control::listen(&agent, dir) {
         log::line(format_args!("{error}; --status will not work"));

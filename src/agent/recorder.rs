@@ -444,7 +444,7 @@ impl Recorder {
         names
     }
 
-    /// Records that a name server has responded for `target` since its latest probe.
+    /// Records that a name server has responded since the latest probe of `target`.
     pub(super) fn clear_unresolved(&self, target: &Name) {
         let mut table = lock(&self.table);
         table.unresolved.remove(target);

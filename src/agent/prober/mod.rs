@@ -109,10 +109,9 @@ struct PoolState {
     route: route::RouteWatch,
     /// When to record the LANs of `position` again, or `None` if they are only assumed.
     lans_due: Option<Mono>,
-    /// The targets whose latest DNS lookup failed, and which are therefore probed using cached
-    /// addresses.
+    /// The targets whose latest DNS lookup is pending or has failed.
     unconfirmed: ByName<HostPort>,
-    /// The targets whose latest probe ended before their name was resolved.
+    /// The targets whose latest probe ended before their name was resolved, or found to be broken.
     unresolved: HashSet<Name>,
 
     workers: usize,
@@ -483,6 +482,9 @@ impl Prober {
         for (target, address) in std::mem::take(&mut pool.unconfirmed) {
             self.resolver.retry_failed_lookup(&address);
             self.update_staleness(&mut pool, &target, &address);
+            if self.resolver.is_broken(&address) {
+                pool.unresolved.insert(target);
+            }
         }
         self.use_late_answers(&mut pool);
     }
@@ -525,7 +527,12 @@ impl Prober {
         if is_excused {
             self.resolver.disregard_failures(address);
         }
-        let stale_since = self.resolver.stale_since(address);
+        let mut stale_since = self.resolver.stale_since(address);
+        if self.resolver.is_suspect(address) {
+            // The name server responds, so the target is about to get the blame instead.
+            self.recorder.clear_unresolved(target);
+            stale_since = None;
+        }
         self.recorder.set_stale(target, stale_since);
         if stale_since.is_some() || self.resolver.is_unconfirmed(address) {
             pool.unconfirmed.insert(target.clone(), address.clone());

@@ -173,10 +173,13 @@ fn stale_addresses_are_noticed_between_probes() {
 #[test]
 fn lookups_are_not_blamed_while_a_cut_awaits_confirmation() {
     use crate::probe::hop::HopReply;
-    for cut_at in [Some(60), None] {
+    // Some routers answer for unknown names without asking anybody.
+    for (cut_at, answers_others) in
+        [(Some(60), false), (None, false), (Some(60), true), (None, true)]
+    {
         let (_time, _disk) = (simulated::start(1), crate::sys::files::simulated::start());
         let recorder = recorder(Path::new("/a"));
-        let resolver = Resolver::with(|_| Err(io::Error::other("SERVFAIL")));
+        let resolver = Resolver::with(|_| Err(io::Error::other("SERVFAIL"))).with_control();
         let reach = AddressFilter::default();
         let prober = Prober::start(resolver.clone(), reach, Arc::clone(&recorder)).unwrap();
         let mut target = every("shop", Duration::from_secs(10));
@@ -185,12 +188,13 @@ fn lookups_are_not_blamed_while_a_cut_awaits_confirmation() {
         let addr: std::net::SocketAddr = "203.0.113.10:22".parse().unwrap();
 
         let mut was_stale = false;
-        for second in 0..120 {
+        for second in 0..150 {
             simulated::set_mono(clock::mono().after(Duration::from_secs(1)));
             let is_cut = cut_at.is_some_and(|at| second >= at);
             if second % 3 == 0 {
                 let addrs = (second < 48).then(|| vec![addr.ip()]);
                 resolver.answer("shop.example", addrs.ok_or(io::Error::other("SERVFAIL")));
+                resolver.answer_control(answers_others);
             }
             if let Some(job) = prober.take() {
                 let why = is_cut.then_some(FailureKind::Timeout);
@@ -211,7 +215,51 @@ fn lookups_are_not_blamed_while_a_cut_awaits_confirmation() {
             prober.recheck_names();
             was_stale |= !recorder.stale_targets().is_empty();
         }
-        assert_eq!(was_stale, cut_at.is_none());
+        assert_eq!(was_stale, cut_at.is_none() && !answers_others);
+        assert_eq!(resolver.is_broken(&target.address), cut_at.is_none() && answers_others);
+    }
+}
+
+#[test]
+fn a_broken_domain_fails_its_target_and_a_dead_resolver_is_the_agents_problem() {
+    let host = "shop.example";
+    for interval in [10, 300] {
+        for (is_cached, works) in [(true, true), (true, false), (false, true), (false, false)] {
+            let (_time, _disk) = (simulated::start(1), crate::sys::files::simulated::start());
+            let recorder = recorder(Path::new("/a"));
+            let resolver = Resolver::with(|_| Err(io::Error::other("Try again"))).with_control();
+            let reach = AddressFilter::default();
+            let prober = Prober::start(resolver.clone(), reach, Arc::clone(&recorder)).unwrap();
+            let mut target = every("shop", Duration::from_secs(interval));
+            target.address = "shop.example:80".parse().unwrap();
+            prober.replace_targets(vec![target.clone()], false);
+            simulated::set_mono(prober.next_at().unwrap());
+            if is_cached {
+                resolver.answer(host, Ok(vec!["10.0.0.1".parse().unwrap()]));
+            }
+
+            let mut failed_at = None;
+            let mut is_reported = false;
+            for second in 0..100 {
+                if second % 10 == 0 {
+                    resolver.answer(host, Err(io::Error::other("Try again")));
+                    resolver.answer_control(works);
+                } else if second % 10 == 5 {
+                    prober.recheck_names();
+                }
+                if let Some(job) = prober.take() {
+                    let why = resolver.resolve(&target.address, Mono(0)).err().map(|it| it.why);
+                    failed_at = failed_at.or((why == Some(FailureKind::Dns)).then_some(second));
+                    let result = sample(&target.name, Duration::ZERO, why, Duration::ZERO);
+                    prober.handle_result(&job, result);
+                }
+                is_reported |= recorder.unresolved(clock::mono()) > 0;
+                simulated::set_mono(clock::mono().after(Duration::from_secs(1)));
+            }
+            let case = format!("{interval} {is_cached} {works}: {failed_at:?}");
+            assert_eq!((failed_at.is_some(), is_reported), (works, !works), "{case}");
+            assert!(failed_at.is_none_or(|second| (60..=80).contains(&second)), "{case}");
+        }
     }
 }
 

@@ -154,6 +154,7 @@ impl Board {
             latest: row.latest_probe(state),
             is_away: agent.announced.is(Condition::Away),
             is_uplink_down: agent.uplink_down.is_some(),
+            is_name_suspect: agent.connected_link().is_some_and(|link| link.unresolved == 0),
             lost_at,
             started_at: row.started_at,
             result_at: row.last_seen.unwrap_or_default(),

@@ -22,6 +22,7 @@ use std::time::Duration;
 use super::health::State;
 use crate::base::keyword::words;
 use crate::model::Wall;
+use crate::net::resolve::cache::BROKEN_AFTER;
 
 /// How long a target's state must be stale or unknown before an alert is raised. The delay keeps a
 /// single failed probe from raising one. It also lets targets with the same problem share one
@@ -92,6 +93,8 @@ pub struct RowEvidence {
     pub latest: LatestProbe,
     pub is_away: bool,
     pub is_uplink_down: bool,
+    /// Whether the agent has found its name server to work, so that the name may turn out to be broken.
+    pub is_name_suspect: bool,
     /// When the target's state became stale (no recent results) or unknown.
     pub lost_at: Wall,
     /// When the agent was asked to probe the target with its current settings.
@@ -167,7 +170,8 @@ fn grace_period_end(cause: Blindness, evidence: &RowEvidence) -> Wall {
         Blindness::NoNetwork if evidence.is_uplink_down => evidence.lost_at.after(RESULT_GRACE),
         Blindness::NoNameServer => {
             let next_probe = evidence.resumed_at.after(evidence.interval);
-            evidence.lost_at.max(next_probe).after(RESULT_GRACE)
+            let verdict = if evidence.is_name_suspect { BROKEN_AFTER } else { Duration::ZERO };
+            evidence.lost_at.max(next_probe).after(verdict + RESULT_GRACE)
         }
         Blindness::NoNetwork | Blindness::Undecided => {
             let decision_time =
@@ -193,6 +197,7 @@ mod tests {
             latest: LatestProbe::Missing,
             is_away: false,
             is_uplink_down: false,
+            is_name_suspect: false,
             lost_at: at(1030),
             started_at: at(0),
             result_at: at(1000),
@@ -220,6 +225,11 @@ mod tests {
             (RowEvidence { latest: LatestProbe::Skipped, ..stale() }, Exhausted, 1035),
             (unknown(LatestProbe::OwnError), CannotProbe, 1035),
             (unknown(LatestProbe::Unresolved), NoNameServer, 1080),
+            (
+                RowEvidence { is_name_suspect: true, ..unknown(LatestProbe::Unresolved) },
+                NoNameServer,
+                1140,
+            ),
             (unknown(LatestProbe::NoNetwork), NoNetwork, 1113),
             (unknown(LatestProbe::Usable), Undecided, 1113),
             (failing, NoQuorum, 1035),

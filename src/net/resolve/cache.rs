@@ -5,12 +5,16 @@
 //! that was waiting for it. It is reused for later callers only if a second lookup has confirmed
 //! it, or if it took so long that they can't expect a newer one in time.
 //!
+//! A name whose lookups fail for a minute while the resolver answers other names is *broken*. Its
+//! users can't reach it either, so it loses its addresses.
+//!
 //! This module does no I/O: the caller performs lookups and passes in the time.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use super::control::Control;
 use crate::base::error::tidy_os_message;
 use crate::base::sort::CompactSort;
 use crate::model::{FailureKind, Mono};
@@ -33,6 +37,13 @@ const HANGING_AFTER: Duration = Duration::from_secs(3);
 const SLOW_AFTER: Duration = Duration::from_secs(1);
 /// How long the name servers must keep rejecting a short name before its addresses are dropped.
 const REJECTED_FOR: Duration = Duration::from_secs(5);
+/// How long a name must fail while the resolver works before it is broken. This outlasts the
+/// failures that a resolver has cached during an outage of its own.
+pub const BROKEN_AFTER: Duration = Duration::from_secs(60);
+/// How long an answer for another name shows that the resolver works. One is due every ten seconds.
+const CONTROL_VALID_FOR: Duration = Duration::from_secs(12);
+/// How long to wait for the verdict on a name, which needs a lookup to end.
+const SUSPECT_FOR: Duration = Duration::from_secs(180);
 /// The maximum number of addresses cached for a name. It also limits the list of preferred
 /// addresses, which are tried first because they have accepted connections before.
 const ADDRS_MAX: usize = 32;
@@ -59,6 +70,8 @@ const NO_NAME: &str = "there is no such name";
 const NO_ADDRESS: &str = "the name has no address";
 const ONLY_UNSPECIFIED: &str = "the name has no address, only 0.0.0.0 or ::, as if it were blocked";
 const NO_ANSWER: &str = "no name server gave an answer";
+const BROKEN: &str = "the name server works, but gives only errors or no reply for this name; \
+    check its domain's name servers and DNSSEC";
 /// The errors for a name without a dot, and for one in `.local`, that the name servers reject while
 /// they answer other queries.
 pub(super) const SHORT_NAME_REJECTED: &str = "the name server works, but does not know this name";
@@ -131,6 +144,8 @@ pub struct CachedName {
     /// When the current series of unanswered lookups began. Any answer from a name server resets
     /// this to `None`.
     pub(super) unanswered_since: Option<Mono>,
+    /// Whether the name itself is to blame for those lookups.
+    is_broken: bool,
     /// The addresses that have accepted connections, most recent first.
     preferred: Vec<SocketAddr>,
 }
@@ -160,9 +175,14 @@ impl CachedName {
         self.failure.is_some()
     }
 
-    /// Returns whether the latest lookup has ended with an answer, which may be negative.
+    /// Returns whether the latest lookup has ended with an answer, which may be negative, or has
+    /// shown that the name is broken.
     pub(super) fn is_answered(&self) -> bool {
-        self.answer.is_some() && !self.is_pending() && !self.last_lookup_failed()
+        self.is_broken || (self.answer.is_some() && !self.is_unconfirmed())
+    }
+
+    pub(super) fn is_broken(&self) -> bool {
+        self.is_broken
     }
 
     pub(super) fn has_ever_resolved(&self) -> bool {
@@ -193,9 +213,33 @@ impl CachedName {
         self.has_addrs() && self.age(now).is_some_and(|age| age < RECENT_FOR)
     }
 
-    /// Returns whether addresses are cached, but the latest lookup is pending or has failed.
+    /// Returns whether the latest lookup is pending or has failed, unless the name is broken.
     pub(super) fn is_unconfirmed(&self) -> bool {
-        self.has_addrs() && (self.is_pending() || self.last_lookup_failed())
+        !self.is_broken && (self.is_pending() || self.last_lookup_failed())
+    }
+
+    /// Returns whether the resolver has worked ever since the lookups began to fail, so that the
+    /// name will soon be either answered or broken.
+    pub(super) fn is_suspect(&self, control: &Control) -> bool {
+        let (Some(since), Some(answered)) = (self.unanswered_since, &control.answered) else {
+            return false;
+        };
+        answered.start <= since.after(STALE_AFTER)
+            && (since..since.after(SUSPECT_FOR)).contains(&answered.end)
+    }
+
+    /// Decides whether the name is broken, after a lookup has finished. It stays so until it gets an
+    /// answer or the resolver fails too, however rarely it is looked up.
+    pub(super) fn assign_blame(&mut self, control: &Control, now: Mono) {
+        let (Some(since), Some(answered)) = (self.unanswered_since, &control.answered) else {
+            self.is_broken = false;
+            return;
+        };
+        let has_lasted = now.since(answered.start.max(since)) >= BROKEN_AFTER;
+        if has_lasted && now.since(answered.end) <= CONTROL_VALID_FOR {
+            self.is_broken = true;
+            self.answer = None;
+        }
     }
 
     /// Returns whether addresses are cached, but lookups have been failing or hanging for
@@ -271,7 +315,7 @@ impl CachedName {
     /// # Errors
     ///
     /// Fails if there are no addresses. The error is [`FailureKind::Dns`] if a "no such name"
-    /// answer applies, and [`FailureKind::Local`] otherwise.
+    /// answer applies or the name is broken, and [`FailureKind::Local`] otherwise.
     pub fn addrs(&self, port: u16, since: Mono) -> Result<Vec<SocketAddr>, (FailureKind, String)> {
         match &self.answer {
             Some((DnsAnswer::Addrs(ips), _)) => {
@@ -288,6 +332,7 @@ impl CachedName {
             {
                 Err((FailureKind::Dns, text.to_string()))
             }
+            _ if self.is_broken => Err((FailureKind::Dns, BROKEN.to_string())),
             _ => {
                 Err((FailureKind::Local, self.failure.as_deref().unwrap_or(NO_ANSWER).to_string()))
             }
@@ -584,6 +629,68 @@ mod tests {
             let mut entry = CachedName::default();
             look_up(&mut entry, 0, 0, rejection);
             assert_eq!(kind(&entry, 0), FailureKind::Dns);
+        }
+    }
+
+    /// Lets a name fail every ten seconds, while the resolver `works` or not. Returns its state after
+    /// each lookup: `+` for an address, `x` if it is broken, and `?` if it is unknown.
+    fn states_while_failing(mut entry: CachedName, works: &str) -> String {
+        let mut control = Control::default();
+        let mut states = String::new();
+        for (second, works) in (20..).step_by(10).zip(works.chars()) {
+            // A space stands for a time without lookups.
+            if works != ' ' {
+                control.finish(works == '+', at(second));
+                look_up(&mut entry, second, second, "Try again");
+                entry.assign_blame(&control, at(second));
+            }
+            states.push(match entry.addrs(80, at(second)) {
+                Ok(_) => '+',
+                Err((FailureKind::Dns, _)) => 'x',
+                Err(_) => '?',
+            });
+        }
+        states
+    }
+
+    #[test]
+    fn a_name_is_broken_after_a_minute_throughout_which_the_resolver_worked() {
+        for (works, expected) in [
+            ("++++++++", "++++++xx"),
+            ("------------", "++++++++++++"),
+            ("-------+++++++", "+++++++++++++x"),
+            ("+++++-+++++-++++", "++++++++++++++++"),
+            ("+++      +++", "++++++++++++"),
+            ("+++++++      +", "++++++xxxxxxxx"),
+            // A resolver that dies is no recovery.
+            ("+++++++--++", "++++++x????"),
+        ] {
+            assert_eq!(states_while_failing(resolved_entry(), works), expected, "{works}");
+            let after_restart = states_while_failing(CachedName::default(), works);
+            assert_eq!(after_restart, expected.replace('+', "?"), "{works}");
+        }
+    }
+
+    #[test]
+    fn a_resolver_that_has_begun_to_hang_breaks_no_name() {
+        let mut control = Control::default();
+        (0..=40).for_each(|second| control.finish(true, at(second)));
+        let mut entry = resolved_entry();
+        look_up(&mut entry, 35, 95, "Try again");
+        entry.assign_blame(&control, at(95));
+        assert!(entry.addrs(80, at(95)).is_ok());
+    }
+
+    #[test]
+    fn only_a_name_that_fails_alone_is_suspect_and_not_for_ever() {
+        for (from, until, is_suspect) in
+            [(0, 10, false), (0, 30, true), (30, 90, true), (50, 90, false), (20, 200, false)]
+        {
+            let mut entry = resolved_entry();
+            entry.begin_lookup(at(20));
+            let mut control = Control::default();
+            (from..=until).for_each(|second| control.finish(true, at(second)));
+            assert_eq!(entry.is_suspect(&control), is_suspect, "{from} {until}");
         }
     }
 

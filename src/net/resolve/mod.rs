@@ -7,6 +7,7 @@
 pub(crate) mod cache;
 mod confirm;
 pub(crate) mod container_restart;
+mod control;
 mod local_names;
 mod queue;
 
@@ -22,6 +23,7 @@ use crate::model::{Failure, FailureKind, Mono};
 use crate::sys::threads::{Pool, STACK_BYTES, lock};
 use crate::sys::{budget, clock};
 use cache::CachedName;
+use control::Control;
 use local_names::LocalNames;
 use queue::{LookupQueue, Ticket};
 
@@ -38,8 +40,6 @@ const NAMES_MAX: usize = 100_000;
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
 /// The maximum number of lookups behind their median time.
 const LOOKUP_TIMES_MAX: usize = 256;
-/// The shortest time between two lookups of an unrelated name.
-const CONTROL_INTERVAL: Duration = Duration::from_secs(30);
 
 const MDNS_HINT: &str = "; if the device is on, mDNS doesn't reach it, or a firewall here such as ufw \
     drops the replies from UDP port 5353: allow those, or use its IP address";
@@ -62,9 +62,8 @@ struct ResolverState {
     queue: LookupQueue,
     /// How long the name server took for the answers since [`Resolver::take_lookup_time`].
     lookup_times: Vec<Duration>,
-    /// When an unrelated name may next be looked up, or `None` if nobody wants to know the result.
-    control_due: Option<Mono>,
-    has_control_failed: bool,
+    /// This is `None` unless the resolver was made [`Resolver::with_control`].
+    control: Option<Control>,
 }
 
 impl ResolverState {
@@ -77,7 +76,15 @@ impl ResolverState {
         if self.names.len() > NAMES_MAX {
             self.names.retain(|_, entry| entry.is_pending());
         }
-        self.entry(&ticket.host).finish_lookup(result, clock::mono());
+        self.record_result(&ticket.host, result);
+    }
+
+    fn record_result(&mut self, host: &str, result: io::Result<Vec<IpAddr>>) {
+        let entry = self.names.entry(host.into()).or_default();
+        entry.finish_lookup(result, clock::mono());
+        if let Some(control) = self.control.as_ref().filter(|_| !confirm::is_multicast_name(host)) {
+            entry.assign_blame(control, clock::mono());
+        }
     }
 }
 
@@ -105,14 +112,14 @@ impl Resolver {
             names: HashMap::new(),
             queue: LookupQueue::new(threads),
             lookup_times: Vec::new(),
-            control_due: None,
-            has_control_failed: false,
+            control: None,
         };
         Resolver(Arc::new(Shared {
             lookup,
             state: Mutex::new(state),
             lookup_finished: Condvar::new(),
-            pool: Pool::new("resolve", STACK_BYTES, threads),
+            // The control has a thread of its own.
+            pool: Pool::new("resolve", STACK_BYTES, threads + 1),
         }))
     }
 
@@ -124,8 +131,8 @@ impl Resolver {
     ///
     /// # Errors
     ///
-    /// Fails with [`FailureKind::Dns`] if a name server reports that the name has no address, and
-    /// with [`FailureKind::Local`] if no name server answers and no addresses are cached.
+    /// Fails with [`FailureKind::Dns`] if a name server reports that the name has no address, or
+    /// if the name is broken. Fails with [`FailureKind::Local`] if no name server answers and no addresses are cached.
     pub(crate) fn resolve(
         &self,
         address: &HostPort,
@@ -241,7 +248,19 @@ impl Resolver {
         entry.unanswered_since.filter(|_| entry.is_stale(clock::mono()))
     }
 
-    /// Returns whether `address` has cached addresses, but its latest lookup is pending or has failed.
+    /// Returns whether the name in `address` [is about to be judged](CachedName::is_suspect).
+    pub(crate) fn is_suspect(&self, address: &HostPort) -> bool {
+        let state = lock(&self.0.state);
+        let host = dns_name(address).filter(|host| !confirm::is_multicast_name(host));
+        let entry = host.and_then(|host| state.names.get(host));
+        entry.zip(state.control.as_ref()).is_some_and(|(entry, control)| entry.is_suspect(control))
+    }
+
+    pub(crate) fn is_broken(&self, address: &HostPort) -> bool {
+        self.is_cached_and(address, CachedName::is_broken)
+    }
+
+    /// Returns whether the latest lookup of `address` is pending or has failed, unless its name is broken.
     pub(crate) fn is_unconfirmed(&self, address: &HostPort) -> bool {
         self.is_cached_and(address, CachedName::is_unconfirmed)
     }
@@ -250,13 +269,17 @@ impl Resolver {
         dns_name(address).is_some_and(|host| lock(&self.0.state).names.get(host).is_some_and(test))
     }
 
-    /// Repeats the lookup of `address` in the background, if the latest one failed.
+    /// Repeats the lookup of `address` in the background, if the latest one failed. The control
+    /// is repeated even while that lookup hangs.
     pub(crate) fn retry_failed_lookup(&self, address: &HostPort) {
         let Some(host) = dns_name(address) else { return };
         let mut state = lock(&self.0.state);
         let entry = state.entry(host);
         if entry.last_lookup_failed() && entry.needs_refresh(clock::mono()) {
             self.request_lookup(&mut state, host);
+        }
+        if state.entry(host).is_unconfirmed() {
+            self.request_control(&mut state, host);
         }
     }
 
@@ -265,10 +288,15 @@ impl Resolver {
     #[cfg(test)]
     pub(crate) fn answer(&self, host: &str, result: io::Result<Vec<IpAddr>>) -> bool {
         let mut state = lock(&self.0.state);
-        let entry = state.entry(host);
-        let was_pending = entry.is_pending();
-        entry.finish_lookup(result, clock::mono());
+        let was_pending = state.entry(host).is_pending();
+        state.record_result(host, result);
         was_pending
+    }
+
+    /// Like [`Resolver::answer`], for the lookup of an unrelated name.
+    #[cfg(test)]
+    pub(crate) fn answer_control(&self, is_answered: bool) {
+        lock(&self.0.state).control.as_mut().unwrap().finish(is_answered, clock::mono());
     }
 
     /// Ignores all earlier lookup failures for `address`, so that only new failures can cause its
@@ -287,12 +315,13 @@ impl Resolver {
     /// Returns whether an unrelated name got no answer either, when a lookup last got none. That tells
     /// a dead name server from one broken domain.
     pub(crate) fn resolves_nothing(&self) -> bool {
-        lock(&self.0.state).has_control_failed
+        lock(&self.0.state).control.as_ref().is_some_and(Control::has_failed)
     }
 
-    /// Makes the resolver find out whether it [resolves nothing](Resolver::resolves_nothing).
+    /// Makes the resolver find out whether it [resolves nothing](Resolver::resolves_nothing), and which names
+    /// are broken. Only probes want that: a link or an alert should still try the last known address.
     pub(crate) fn with_control(self) -> Resolver {
-        lock(&self.0.state).control_due = Some(clock::mono());
+        lock(&self.0.state).control = Some(Control::default());
         self
     }
 
@@ -351,8 +380,10 @@ impl Resolver {
         let result = (self.0.lookup)(&ticket.host);
         let took = clock::mono().since(began);
         let uses_name_server = !confirm::is_multicast_name(&ticket.host);
-        let needs_control = uses_name_server && is_unanswered(&result);
         let mut state = lock(&self.0.state);
+        if is_unanswered(&result) {
+            self.request_control(&mut state, &ticket.host);
+        }
         if uses_name_server && result.is_ok() && state.lookup_times.len() < LOOKUP_TIMES_MAX {
             state.lookup_times.push(took);
         }
@@ -360,21 +391,26 @@ impl Resolver {
         self.start_queued_lookups(&mut state);
         drop(state);
         self.0.lookup_finished.notify_all();
-        if needs_control {
-            self.run_control();
+    }
+
+    /// Looks up an unrelated name in the background, if that is due, because `host` gets no answer.
+    fn request_control(&self, state: &mut ResolverState, host: &str) {
+        let Some(control) = &mut state.control else { return };
+        if confirm::is_multicast_name(host) || !control.begin_if_due(clock::mono()) {
+            return;
+        }
+        let resolver = self.clone();
+        if self.0.pool.run(move || resolver.run_control()).is_err() {
+            control.finish(false, clock::mono());
         }
     }
 
-    /// Looks up an unrelated name, if that is due.
     fn run_control(&self) {
-        let now = clock::mono();
-        match &mut lock(&self.0.state).control_due {
-            Some(due) if *due <= now => *due = now.after(CONTROL_INTERVAL),
-            _ => return,
-        }
         // The final dot keeps the search domains out of it.
         let result = (self.0.lookup)(&format!("{}.", confirm::control_name()));
-        lock(&self.0.state).has_control_failed = is_unanswered(&result);
+        if let Some(control) = &mut lock(&self.0.state).control {
+            control.finish(!is_unanswered(&result), clock::mono());
+        }
     }
 }
 

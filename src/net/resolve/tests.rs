@@ -145,15 +145,18 @@ fn only_the_answers_of_a_name_server_are_timed() {
 #[test]
 fn only_an_unanswered_unrelated_name_means_that_nothing_resolves() {
     for (error, expected) in [("Temporary failure", true), ("Name or service not known", false)] {
-        let calls = Arc::new(AtomicUsize::new(0));
-        let counted = Arc::clone(&calls);
-        let resolver = Resolver::with(move |_| {
-            counted.fetch_add(1, Ordering::SeqCst);
-            Err(io::Error::other(format!("failed to lookup address information: {error}")))
-        });
-        let resolver = resolver.with_control();
+        let resolver = Resolver::with(move |_| Err(io::Error::other(error))).with_control();
+        assert!(!resolver.resolves_nothing());
         resolver.run_control();
-        resolver.run_control();
-        assert_eq!((resolver.resolves_nothing(), calls.load(Ordering::SeqCst)), (expected, 1));
+        assert_eq!(resolver.resolves_nothing(), expected);
     }
+}
+
+#[test]
+fn unrelated_names_are_looked_up_one_at_a_time_and_with_pauses() {
+    let at = |second: u64| Mono(second * 1_000_000);
+    let mut control = Control::default();
+    assert!(control.begin_if_due(at(0)) && !control.begin_if_due(at(20)));
+    control.finish(true, at(20));
+    assert!(!control.begin_if_due(at(24)) && control.begin_if_due(at(25)));
 }
