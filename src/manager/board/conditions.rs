@@ -50,6 +50,10 @@ pub trait AlertSource: Wording {
     fn unreachable(&self) -> Vec<Subject>;
     /// Returns the finished outages with a sequence number greater than `no`, sorted by start time.
     fn finished_outages_after(&self, no: u64) -> Vec<AlertEvent>;
+    /// Returns whether one of those is a failure that a job has reported.
+    fn is_reported_failure(&self, _outage: &Change) -> bool {
+        false
+    }
     /// Returns the sequence number of the last finished outage.
     fn last_outage_no(&self) -> u64;
     /// Returns the fleet's catalogue, which includes the former names of targets.
@@ -202,6 +206,12 @@ impl AlertSource for BoardView<'_> {
         );
         events.compact_sort_by_key(|event| event.began());
         events
+    }
+
+    fn is_reported_failure(&self, outage: &Change) -> bool {
+        let Some(target) = self.board.rows.find_target(outage.subject.name()) else { return false };
+        let mut outages = self.board.targets[target].outages.all().iter();
+        outages.any(|known| known.is_reported && known.from == outage.was.since)
     }
 
     fn last_outage_no(&self) -> u64 {

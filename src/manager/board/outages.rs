@@ -40,6 +40,13 @@ impl FinishedOutages {
         self.push(FinishedOutage::new(if is_news { *last_no } else { 0 }, span));
     }
 
+    /// Marks the outage that was added last as a failure that its job has reported.
+    pub fn mark_reported(&mut self) {
+        if let Some(last) = self.list.last_mut() {
+            last.is_reported = true;
+        }
+    }
+
     /// Iterates over the outages that have a sequence number greater than `no`.
     pub fn after(&self, no: u64) -> impl Iterator<Item = Span> {
         let list = if self.last_no > no { self.all() } else { &[] };
@@ -102,7 +109,7 @@ mod tests {
     fn recorded(count: u64) -> FinishedOutages {
         let mut outages = FinishedOutages::default();
         for no in 1..=count {
-            outages.push(FinishedOutage { no, from: Wall(no * 100), until: Wall(no * 100 + 50) });
+            outages.push(FinishedOutage::new(no, span(no * 100, no * 100 + 50)));
         }
         outages
     }

@@ -98,11 +98,13 @@ pub struct FinishedOutage {
     pub no: u64,
     pub from: Wall,
     pub until: Wall,
+    /// Whether a job has reported it as a failure, which is news however soon it ends.
+    pub is_reported: bool,
 }
 
 impl FinishedOutage {
     pub(super) fn new(no: u64, Span { from, until }: Span) -> FinishedOutage {
-        FinishedOutage { no, from, until }
+        FinishedOutage { no, from, until, is_reported: false }
     }
 
     pub fn span(&self) -> Span {
@@ -110,7 +112,7 @@ impl FinishedOutage {
     }
 }
 
-times!(FinishedOutage: from, until; no);
+times!(FinishedOutage: from, until; no, is_reported);
 
 object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps, sites,
     stops, site_losses or Vec::new(), finished_losses or Vec::new(),
@@ -120,7 +122,7 @@ object_fields!(SavedSite: agent, evaluated, reviewed_until, flapping_since, vani
     mild or Damper::default(), episodes or Episodes::default(), backup_since, outages or Vec::new(),
     degraded or Vec::new(), backup or Vec::new());
 object_fields!(TargetState: target, condition, since);
-object_fields!(FinishedOutage: no, from, until);
+object_fields!(FinishedOutage: no, from, until, is_reported or false);
 
 #[cfg(test)]
 mod tests {

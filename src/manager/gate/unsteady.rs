@@ -108,8 +108,14 @@ impl Steadiness {
     /// Records a finished `outage` that was not silenced, and returns whether it deserves a message of
     /// its own. Recording it again changes nothing.
     pub fn record(&mut self, outage: Span, now: Wall) -> bool {
+        self.record_with(outage, false, now)
+    }
+
+    /// Like [`Steadiness::record`]. If the outage `is_reported` by a job, its length says nothing about the
+    /// failure, so it is no blink, and only has to last if it is a repeat.
+    pub fn record_with(&mut self, outage: Span, is_reported: bool, now: Wall) -> bool {
         let length = outage.length();
-        let is_blink = length < delays::BLINK;
+        let is_blink = length < delays::BLINK && !is_reported;
         // The notice is about the present, so it can't stand for an outage in an old backlog.
         let is_repeat = self.is_repeat(outage.from) && now.since(outage.until) < delays::WINDOW;
         self.close_if_over(outage.from);
@@ -140,7 +146,8 @@ impl Steadiness {
             return !(is_blink && self.is_series);
         }
         let earlier = leading_up_to(&self.recent, outage.from, self.threshold());
-        if length >= self.wait(is_repeat) && !is_blink {
+        let is_exempt = is_reported && !is_repeat;
+        if (is_exempt || length >= self.wait(is_repeat)) && !is_blink {
             self.recent.retain(|later| later.from > outage.until);
         } else if earlier.downtime + length >= self.threshold()
             && now.since(outage.until) < delays::RECOVERY
@@ -154,7 +161,7 @@ impl Steadiness {
         } else {
             self.open_notice(is_repeat.then_some(outage.from).or(self.notice.open_since), outage);
         }
-        length >= self.wait(is_repeat)
+        is_exempt || length >= self.wait(is_repeat)
     }
 
     /// Closes the notice of a subject that works, if it has done so for long enough.

@@ -124,7 +124,11 @@ pub(super) fn describe_change(
                 describe_unaffected(board, target, change, names)
                     .or_else(|| describe_site_of(board, target, names))
             });
-            describe_past_outage(board, name, change, names, zone) + &site.unwrap_or_default()
+            let failure = index
+                .target()
+                .and_then(|target| board.rows.reported_failure(target, change.previous_span()));
+            let outage = describe_past_outage(board, name, change, names, zone);
+            with_cause(&outage, failure.unwrap_or_default()) + &site.unwrap_or_default()
         }
         Some(SubjectIndex::Certificate(target)) => {
             let certificate = visible_certificate(&board.rows, target, audience);

@@ -1,5 +1,6 @@
 //! Simulates a chain of shops that share targets, and checks what each receiver is told.
 
+mod jobs;
 mod world;
 
 use super::{scaled, setting};

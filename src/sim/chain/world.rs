@@ -32,6 +32,8 @@ pub struct Chain {
     pub second: u64,
     /// The agents and targets whose probes fail.
     pub failing: BTreeSet<(&'static str, &'static str)>,
+    /// How those fail, if not with a timeout.
+    pub failure: Option<Failure>,
     /// The agents that are switched off.
     pub absent: BTreeSet<&'static str>,
     /// What `north` reports about itself.
@@ -75,6 +77,11 @@ impl Chain {
         for (receiver, rule) in self.receivers.iter_mut().zip(&self.fleet.alerts) {
             receiver.set_rule(rule, self.fleet.select(&rule.targets));
         }
+    }
+
+    /// Deletes the results so far, like a restart that no longer replays them.
+    pub fn forget_records(&mut self) {
+        self.records.clear();
     }
 
     pub fn restart_manager(&mut self) {
@@ -163,13 +170,13 @@ impl Chain {
                 continue;
             }
             let is_failing = self.failing.iter().any(|pair| *pair == (agent, target.name.as_str()));
+            let timeout = Failure { why: FailureKind::Timeout, text: "timed out".into() };
             let sample = Sample {
                 target: target.name.clone(),
                 at: now,
                 us: 1_000,
                 phases: Phases::default(),
-                failure: is_failing
-                    .then(|| Failure { why: FailureKind::Timeout, text: "timed out".into() }),
+                failure: is_failing.then(|| self.failure.clone().unwrap_or(timeout)),
                 network: is_failing.then_some(true),
                 tries: 1,
                 late_us: 0,

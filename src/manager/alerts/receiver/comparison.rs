@@ -404,8 +404,8 @@ impl Receiver {
 
     /// Returns the outages that have ended but have not been reported to this receiver yet.
     ///
-    /// An outage shorter than `group_wait` is included only if its start was reported. A new
-    /// receiver skips all outages that ended before it was added.
+    /// An outage shorter than `group_wait` is included only if its start was sent, or if it is a
+    /// failure that a job has reported. A new receiver skips all outages that ended before it was added.
     pub(super) fn unreported_outages(&self, source: &impl AlertSource) -> Vec<AlertEvent> {
         let mut outages = source
             .finished_outages_after(self.state.ended_notified.unwrap_or(source.last_outage_no()));
@@ -427,7 +427,8 @@ impl Receiver {
                 notified.condition == Condition::Down
                     && outage.previous_span().contains(notified.since)
             });
-            ((is_long && !self.has_just_joined(source, outage)) || was_start_reported)
+            let is_news = is_long || source.is_reported_failure(outage);
+            ((is_news && !self.has_just_joined(source, outage)) || was_start_reported)
                 && self.wants(EventKind::Down)
         });
         outages

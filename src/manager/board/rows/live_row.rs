@@ -71,6 +71,14 @@ impl RowResult {
     }
 }
 
+#[derive(Debug)]
+struct ReportedFailure {
+    at: Wall,
+    text: Box<str>,
+}
+
+times!(ReportedFailure: at; text);
+
 /// The live state of one target as seen by one agent.
 #[derive(Debug, Default)]
 pub struct LiveRow {
@@ -100,6 +108,8 @@ pub struct LiveRow {
     pub note: Option<Box<str>>,
     /// A heartbeat's latest check-in, if a record has it.
     pub last_run: Option<JobRun>,
+    /// The first failure that a job has reported in each of its latest outages.
+    reported_failures: Vec<ReportedFailure>,
     /// When a result from this agent last confirmed the target's state.
     pub last_seen: Option<Wall>,
     /// When a probe first succeeded.
@@ -154,7 +164,8 @@ pub enum Role {
 }
 
 times!(LiveRow: timeline, present, backlog_from, last_run, last_seen, last_success_at, created_at,
-    last_failure_at, failure_streaks, last_slow_at, started_at, usable_at, resumed_at, trust, own_address, reached_at, wrong_answers;
+    last_failure_at, failure_streaks, last_slow_at, started_at, usable_at, resumed_at, trust, own_address, reached_at, wrong_answers,
+    reported_failures;
     agent, target, last, earlier_failure, certificate, rotation,
     resolved, note, reported, is_skipped, is_dirty, stale_timer_at, recent, has_alerts_off, outage_after, role);
 
@@ -309,10 +320,28 @@ impl LiveRow {
             }
         }
         self.apply_certificate(at, sample);
+        self.keep_reported_failure(at, sample);
         if self.present.is_none() {
             let failure = sample.failure.as_ref().map(|failure| (failure.why, &*failure.text));
             self.set_last(RowResult::new(sample.at, sample.us, failure));
         }
+    }
+
+    fn keep_reported_failure(&mut self, at: Wall, sample: &Sample) {
+        let (Some(failure), Some(streak)) = (&sample.failure, self.failure_streaks.last()) else {
+            return;
+        };
+        let is_reported = self.target.kind.is_heartbeat() && failure.why == FailureKind::Mismatch;
+        if is_reported && self.reported_failure(*streak).is_none() {
+            self.reported_failures.push(ReportedFailure { at, text: failure.text.as_str().into() });
+            keep_latest(&mut self.reported_failures, CHANGES_MAX / 2);
+        }
+    }
+
+    /// Returns the failure that a job has reported during `outage`, unless it has only missed its deadline.
+    pub fn reported_failure(&self, outage: Span) -> Option<&str> {
+        let failure = self.reported_failures.iter().find(|failure| outage.contains(failure.at))?;
+        Some(&failure.text)
     }
 
     /// Updates the certificate. A sample omits it if it is the same as the previous one.

@@ -330,6 +330,11 @@ impl Rows {
         self.of_target(target).map(|row| &self.rows[row])
     }
 
+    /// Returns the failure that the job of a heartbeat has reported during `outage`.
+    pub fn reported_failure(&self, target: TargetNo, outage: Span) -> Option<&str> {
+        self.views_of(target).find_map(|row| row.reported_failure(outage))
+    }
+
     pub fn find_target(&self, name: &Name) -> Option<TargetNo> {
         self.layout.target_index(name)
     }

@@ -621,16 +621,22 @@ impl LiveTarget {
             self.announced.since(Condition::Down).is_some_and(|since| since < until);
         let mut excuses = round.excuses(target, NewOutage { proven, noticed_at: None });
         excuses.retain(|excuse| !was_announced && proven.until < excuse.until);
+        let is_reported = rows.reported_failure(target, outage).is_some();
+        // A job's next step often succeeds before a dependency has had its next probe.
+        excuses.retain(|excuse| !is_reported || excuse.rule != Rule::Uncertain);
         // A site's outages are counted as its own. Those that a dependency excuses still add up, because that
         // dependency may never be announced.
         let is_of_site = excuses.iter().any(|excuse| excuse.dependency.is_none());
         let downtime = self.steadiness.counted_part(outage, proven.until);
         let counts = !is_muted && !is_of_site && !is_revealed(self.before_edit.as_deref(), outage);
         let is_news = counts
-            && self.steadiness.record(downtime, round.now)
+            && self.steadiness.record_with(downtime, is_reported, round.now)
             && !self.steadiness.is_damped()
             && excuses.is_empty();
         self.outages.record(outage, is_news, last_outage_no);
+        if is_reported {
+            self.outages.mark_reported();
+        }
         (counts && !was_announced).then(|| self.outage_change(outage))
     }
 

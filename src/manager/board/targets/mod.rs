@@ -364,7 +364,7 @@ mod tests {
         assert_eq!(evaluate(&mut targets, "++xxx++", None), []);
         assert_eq!(
             targets[TargetNo(0)].outages.all(),
-            [FinishedOutage { no: 0, from: at(20), until: at(50) }]
+            [FinishedOutage { no: 0, from: at(20), until: at(50), is_reported: false }]
         );
     }
 }

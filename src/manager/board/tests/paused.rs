@@ -64,7 +64,7 @@ fn a_pause_closes_the_incident_without_a_recovery() {
         assert!(message.events[0].is_recovery() && message.json().contains(r#""state":"paused""#));
         assert_eq!(
             play.board.ended(&name("db")),
-            [FinishedOutage { no: 0, from: at(20), until: at(45) }]
+            [FinishedOutage { no: 0, from: at(20), until: at(45), is_reported: false }]
         );
 
         // The agent may not have heard of the pause yet.
