@@ -584,10 +584,25 @@ fn results_that_a_database_refuses_are_counted() {
 
 #[test]
 fn results_that_are_too_old_are_refused_from_the_start() {
-    let partial_write = "400 Bad Request\r\nContent-Length: 13\r\n\r\npartial write";
-    for answer in [partial_write, "422 Unprocessable Content"] {
+    for answer in [
+        "400 Bad Request\r\nContent-Length: 13\r\n\r\npartial write",
+        "400 Bad Request\r\nContent-Length: 31\r\n\r\noutside of the retention period",
+        "403 Forbidden\r\nContent-Length: 31\r\n\r\noutside of the retention period",
+        "422 Unprocessable Content",
+    ] {
         assert_counts_refusals(&Sink::start((own_loopback(), 0).into(), Some(answer), usize::MAX));
     }
+}
+
+#[test]
+fn an_export_that_gets_a_web_page_keeps_its_results() {
+    let page = "200 OK\r\nContent-Length: 22\r\n\r\n<title>Sign in</title>";
+    let sink = Sink::start((own_loopback(), 0).into(), Some(page), usize::MAX);
+    let (site, _agent) =
+        site(&format!(r#","export":[{{"name":"db","influx":"http://{}/"}}]"#, sink.addr));
+    let (mut manager, _) = serve(&site, &[]);
+    let line = manager.stderr.line("export db: ");
+    assert!(line.contains("with a web page") && !line.contains("refused"), "{line}");
 }
 
 fn assert_counts_refusals(sink: &Sink) {

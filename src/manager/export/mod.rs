@@ -50,8 +50,8 @@ const REFUSALS: PermanentStatuses = PermanentStatuses { content: &[400, 422], ev
 /// The same for a URL that has yet to accept anything. InfluxDB also answers 400 if that lacks `org`
 /// or `db`.
 const FIRST_REFUSALS: PermanentStatuses = PermanentStatuses { content: &[422], everything: &[] };
-/// How InfluxDB says that it has stored what it could, as when some results are older than it keeps.
-const PARTIAL_WRITE: &str = "partial write";
+/// How InfluxDB says that it has stored what it could, as when some or all results are older than it keeps.
+const REFUSAL_WORDS: &[&str] = &["partial write", "retention period"];
 
 /// The persistent state of an export.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -333,7 +333,12 @@ impl Export {
             let refusals = if has_delivered { REFUSALS } else { FIRST_REFUSALS };
             let post = Post::new(&endpoint.url, &headers, part.as_bytes(), *timeout, refusals);
             let outcome = route
-                .post(Post { secret_target, refusal_words: Some(PARTIAL_WRITE), ..post })
+                .post(Post {
+                    secret_target,
+                    expects_no_page: true,
+                    refusal_words: REFUSAL_WORDS,
+                    ..post
+                })
                 .map_err(|failed| failed.reworded(|text| url.conceal(text, environment)));
             match outcome {
                 Err(DeliveryError { retry: Retry::Shorter, .. }) if line_count > 1 => {

@@ -288,6 +288,44 @@ fn a_teams_connector_reports_failure_behind_status_200() {
 }
 
 #[test]
+fn status_200_is_no_success_if_the_body_shows_that_the_service_lacks_the_message() {
+    let login = "<!DOCTYPE html><title>Sign in</title><form></form>";
+    let not_taken = Some("answered 200 OK with a web page instead of taking the request: Sign in");
+    for (form, reply, expected) in [
+        ("ntfy", login, not_taken),
+        ("gotify", "\u{feff}\n<!-- a --><HTML lang=en><title>Sign in</title>", not_taken),
+        ("discord", "<head><title>Sign in</title></head>", not_taken),
+        ("ntfy", r#"{"id":"a1","event":"message","message":"found <html>"}"#, None),
+        ("slack", "ok", None),
+        ("slack", r#"{"ok":false,"error":"invalid_auth"}"#, Some("invalid_auth")),
+        ("telegram", r#"{"ok":true,"result":{}}"#, None),
+        ("teams", "", None),
+        ("json", login, None),
+        ("{{text}}", login, None),
+        ("json", "OK", None),
+        ("json", "OK (not found)", Some("answered 200 OK: OK (not found)")),
+        ("{{text}}", "OK (rate limited)\n", Some("answered 200 OK: OK (rate limited)")),
+    ] {
+        let keys =
+            format!(r#""webhook":"http://SERVER/bot1/sendMessage?chat_id=1","body":"{form}""#);
+        let (outcome, _) =
+            post_with_reply(&receiver(&keys), example(), move |_| (200, reply.to_string()));
+        let error = outcome.err().map(|failed| failed.error.to_string());
+        assert_eq!(error.is_some(), expected.is_some(), "{form} {reply}: {error:?}");
+        assert!(error.iter().zip(expected).all(|(error, part)| error.contains(part)), "{error:?}");
+    }
+}
+
+#[test]
+fn the_alert_replaces_the_text_in_a_telegram_url() {
+    let keys =
+        r#""webhook":"http://SERVER/bot1/sendMessage?chat_id=1&text=Hello","body":"telegram""#;
+    let (_, requests) = post(&receiver(keys), example(), |_| 200);
+    assert_eq!(requests[0].head[0], "POST /bot1/sendMessage HTTP/1.1");
+    assert!(!requests[0].body.contains("Hello"), "{}", requests[0].body);
+}
+
+#[test]
 fn discord_is_asked_to_confirm_a_message() {
     for (query, expected) in [
         ("", "?wait=true"),

@@ -9,6 +9,7 @@ use crate::base::units::{HttpUrl, percent_encode};
 use crate::model::alert::{Endpoint, Notification, PayloadFormat};
 use crate::net::http::{DeliveryError, PermanentStatuses, Post, Retry, secrets_in};
 
+const BAD_GATEWAY: u16 = 502;
 /// The status codes from 400 to 499.
 static CLIENT_ERRORS: [u16; 100] = {
     let mut statuses = [0; 100];
@@ -101,6 +102,7 @@ impl Webhook {
             secrets.push(RequestPart::Body(template));
         }
         let is_teams = self.format == PayloadFormat::Teams || url.target.starts_with("/webhookb2/");
+        let is_custom = self.format == PayloadFormat::Json || self.format.template().is_some();
         let matrix_url = matrix_transaction(&request.url, message);
         let sent_to = matrix_url.as_ref().unwrap_or(&request.url);
         send(Post {
@@ -112,16 +114,26 @@ impl Webhook {
             refusals: refusals(&self.format, &request.url),
             secret_target: &sent_to.target,
             secrets: &secrets,
-            hidden_status: is_teams.then_some(teams_connector_status),
-            refusal_words: None,
+            hidden_status: Some(if is_teams { teams_connector_status } else { stated_status }),
+            expects_no_page: !is_custom || PayloadFormat::of_service(url).is_some(),
+            refusal_words: &[],
         })
+    }
+}
+
+/// Returns the status of the failure that the body of a 200 states, as Healthchecks' "Pinging API" and
+/// Slack's "Web API" do.
+fn stated_status(reply: &str) -> Option<u16> {
+    match reply.trim() {
+        "OK (not found)" => Some(404),
+        "OK (rate limited)" => Some(429),
+        reply => reply.starts_with(r#"{"ok":false"#).then_some(BAD_GATEWAY),
     }
 }
 
 /// Returns the status of the failure that a Teams connector describes in the body of a 200 (see
 /// "Rate limiting for connectors" in its documentation).
 fn teams_connector_status(reply: &str) -> Option<u16> {
-    const BAD_GATEWAY: u16 = 502;
     match reply.split_once("endpoint returned HTTP error ") {
         Some((_, rest)) => rest.get(..3)?.parse().ok(),
         None => reply.contains("delivery failed").then_some(BAD_GATEWAY),

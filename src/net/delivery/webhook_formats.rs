@@ -167,7 +167,7 @@ pub fn build_requests(
         PayloadFormat::Telegram => {
             let has_own_choice = query_value(&url, "disable_notification").is_some();
             let format = if is_info && !has_own_choice { SILENT_TELEGRAM } else { TELEGRAM };
-            let fields = take_query_as_fields(&mut url, &[]);
+            let fields = take_query_as_fields(&mut url, &["text"]);
             vec![prepend_fields(&fields, &chat(message, format))]
         }
         PayloadFormat::PagerDuty => {

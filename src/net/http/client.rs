@@ -106,8 +106,11 @@ pub struct Post<'a> {
     /// For a service that reports failures with a 2xx status: returns the status that the body of
     /// such a reply stands for, or `None` if the request succeeded.
     pub hidden_status: Option<fn(&str) -> Option<u16>>,
-    /// The words with which a reply with status 400 rejects this particular message for good.
-    pub refusal_words: Option<&'a str>,
+    /// Whether the service never answers with a web page. One then comes from elsewhere, such as a
+    /// login proxy.
+    pub expects_no_page: bool,
+    /// The words with which a reply with a 4xx status rejects this particular message for good.
+    pub refusal_words: &'a [&'a str],
 }
 
 impl<'a> Post<'a> {
@@ -129,7 +132,8 @@ impl<'a> Post<'a> {
             secret_target: &url.target,
             secrets: &[],
             hidden_status: None,
-            refusal_words: None,
+            expects_no_page: false,
+            refusal_words: &[],
         }
     }
 
@@ -169,7 +173,9 @@ impl<'a> Post<'a> {
             .and_then(|connection| deliver(connection, self, request))
             .context(|| error_context.to_string())?;
         let reply = String::from_utf8_lossy(&response.body);
+        let is_foreign_page = self.expects_no_page && is_web_page(&reply);
         let status = match response.status {
+            200..=299 if is_foreign_page => Some(response.status),
             200..=299 => self.hidden_status.and_then(|find| find(&reply)),
             _ if is_apps_script_receipt(&response) => None,
             status => Some(status),
@@ -178,6 +184,9 @@ impl<'a> Post<'a> {
 
         let answer = describe_status(response.status);
         let mut text = format!("{error_context}: answered {answer}");
+        if status / 100 == 2 {
+            text += " with a web page instead of taking the request";
+        }
         let quote = self.quote(&reply);
         if response.headers.get("location").is_some() {
             text += &describe_redirect(&response, self.url);
@@ -189,9 +198,11 @@ impl<'a> Post<'a> {
         }
         let kind =
             if matches!(status, 400 | 422) { ErrorKind::InvalidRequest } else { ErrorKind::Other };
-        let retry = match self.refusal_words {
-            Some(words) if status == 400 && reply.contains(words) => Retry::SkipMessage,
-            _ => self.refusals.retry_policy(status, pause(&response, clock::wall())),
+        let has_refusal_words = self.refusal_words.iter().any(|words| reply.contains(words));
+        let retry = if status / 100 == 4 && has_refusal_words && !is_foreign_page {
+            Retry::SkipMessage
+        } else {
+            self.refusals.retry_policy(status, pause(&response, clock::wall()))
         };
         Err(DeliveryError { error: Error::with_kind(kind, text), retry })
     }
@@ -208,6 +219,15 @@ impl<'a> Post<'a> {
         let ellipsis = if line.len() > QUOTE_BYTES_MAX { "…" } else { "" };
         format!("{}{ellipsis}", text::truncate(&line, QUOTE_BYTES_MAX))
     }
+}
+
+/// Returns whether `reply` is an HTML document. Its `Content-Type` doesn't show that, because Slack sends
+/// its `ok` as `text/html`.
+fn is_web_page(reply: &str) -> bool {
+    const TAGS: [&str; 7] =
+        ["<!doctype html", "<html", "<head", "<title", "<meta", "<body", "<script"];
+    let reply = reply.trim_start_matches('\u{feff}').trim_start().to_ascii_lowercase();
+    reply.starts_with('<') && TAGS.iter().any(|tag| reply.contains(tag))
 }
 
 /// Returns the secret parts of a URL's `target`: its whole path, and the values in its query.
@@ -243,7 +263,7 @@ fn deliver(
         .map_err(|error| describe_exchange_error(&error, timeout))?;
 
     let mut body = Vec::new();
-    if response.status / 100 != 2 || post.hidden_status.is_some() {
+    if response.status / 100 != 2 || post.hidden_status.is_some() || post.expects_no_page {
         let stream = &mut response.connection().stream;
         stream.deadline = stream.deadline.min(clock::mono().after(ERROR_BODY_TIMEOUT));
         // Ignore read errors: the status is already known, so a truncated response is good enough.
