@@ -38,7 +38,7 @@ impl Settings {
     pub(super) fn visit_probe_keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.describe("time between probes");
         keys.duration("interval", &mut self.interval, INTERVAL);
-        keys.describe("time limit of a probe, including retries; at most the interval");
+        keys.describe("time limit of a probe, including retries; at most the interval. With a URL, a script or `tls`, the default is 9s, of which at most 3s may be spent connecting");
         keys.duration("timeout", &mut self.timeout, TIMEOUT);
         keys.describe("extra attempts to connect, ping or query DNS; an HTTP 500 isn't retried, and `down_after` delays an outage");
         keys.number("retries", &mut self.retries, RETRIES);

@@ -17,7 +17,7 @@ use crate::manager::fleet_file;
 use crate::model::{Name, network_of};
 
 /// The fleet file of a new installation.
-const EXAMPLE: &str = r#"{"defaults": {"interval": "10s", "timeout": "3s"},
+const EXAMPLE: &str = r#"{"defaults": {"interval": "10s"},
     "targets": [{"name": "ssh", "address": "127.0.0.1:22", "script": "ssh"}]}"#;
 /// The number of public networks that must fail together before their line is blamed.
 const PUBLIC_HOSTS_MIN: usize = 3;
