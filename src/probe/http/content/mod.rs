@@ -6,6 +6,7 @@
 
 mod buffer;
 mod charset;
+mod html;
 mod json_body;
 mod search;
 
@@ -20,6 +21,7 @@ use crate::net::http::message::{Framing, Headers, MessageError};
 use crate::probe::allowance::Allowance;
 use buffer::BodyBuffer;
 use charset::{Charset, DECLARATION_BYTES_MAX, Utf8Validator, encode_latin1};
+use html::HtmlSearch;
 use search::StreamSearch;
 
 const SEARCHED_BYTES_MAX: usize = 16 << 20;
@@ -63,18 +65,22 @@ struct TextSearch<'a> {
     utf8: StreamSearch,
     /// The search for the Latin-1 form of the text, if that is another one and the body may use it.
     latin1: Option<StreamSearch>,
+    /// The same searches with character references, if the body may be HTML.
+    html: Vec<HtmlSearch>,
     /// Validates a body without a declared character set, if the text has no Latin-1 form.
     validator: Option<Utf8Validator>,
 }
 
 impl<'a> TextSearch<'a> {
-    fn new(text: &'a str, declared: Option<Charset>) -> TextSearch<'a> {
+    fn new(text: &'a str, declared: Option<Charset>, is_html: bool) -> TextSearch<'a> {
         // Always search for the UTF-8 encoding too, because many servers declare Latin-1 regardless
         // of the real encoding.
         let utf8 = StreamSearch::new(text.into());
-        let mut search = TextSearch { text, utf8, latin1: None, validator: None };
+        let html = Vec::from_iter(is_html.then(|| HtmlSearch::new(text, false)));
+        let mut search = TextSearch { text, utf8, latin1: None, html, validator: None };
         if !text.is_ascii() && matches!(declared, None | Some(Charset::Latin1)) {
             search.latin1 = encode_latin1(text).map(StreamSearch::new);
+            search.html.extend(is_html.then(|| HtmlSearch::new(text, true)));
             search.validator = search.latin1.is_none().then(Utf8Validator::default);
         }
         search
@@ -85,13 +91,18 @@ impl<'a> TextSearch<'a> {
         if let Some(latin1) = &mut self.latin1 {
             latin1.feed(piece);
         }
+        for html in &mut self.html {
+            html.feed(piece);
+        }
         if let Some(validator) = &mut self.validator {
             validator.feed(piece);
         }
     }
 
     fn is_found(&self) -> bool {
-        self.utf8.is_found() || self.latin1.as_ref().is_some_and(StreamSearch::is_found)
+        self.utf8.is_found()
+            || self.latin1.as_ref().is_some_and(StreamSearch::is_found)
+            || self.html.iter().any(HtmlSearch::is_found)
     }
 
     /// Returns whether the text is certainly not in the body, which is in `charset` if that is known.
@@ -128,8 +139,11 @@ pub(super) fn examine<S: BufRead>(
 
     let content_type = response.headers.get("content-type").unwrap_or_default();
     let declared = Charset::named_after("charset=", content_type);
-    let mut required = check.body.as_deref().map(|text| TextSearch::new(text, declared));
-    let mut forbidden = check.body_absent.as_deref().map(|text| TextSearch::new(text, declared));
+    let is_html = content_type.is_empty()
+        || String::from_utf8_lossy(content_type).to_ascii_lowercase().contains("html");
+    let mut required = check.body.as_deref().map(|text| TextSearch::new(text, declared, is_html));
+    let mut forbidden =
+        check.body_absent.as_deref().map(|text| TextSearch::new(text, declared, is_html));
     let mut len = 0;
 
     let mut body = response.body()?;

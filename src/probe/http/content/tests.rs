@@ -68,6 +68,36 @@ fn text_is_searched_in_the_character_set_of_the_page() {
 }
 
 #[test]
+fn text_in_html_also_matches_its_character_references() {
+    let html = "Content-Type: text/html; charset=utf-8";
+    let latin1 = "Content-Type: Text/HTML; charset=iso-8859-1";
+    for (text, header, body, is_found) in [
+        ("Miller & Sons", html, &b"<h1>Miller &amp; Sons</h1>"[..], true),
+        ("Miller &amp; Sons", html, b"Miller &amp; Sons", true),
+        ("Can't connect", html, b"Can&#039;t connect", true),
+        ("'a' <'b'>", html, b"&#x27;a&#X27; &lt;&apos;b'&GT;", true),
+        ("10 kg of \"Gold\"", html, b"10&nbsp;kg&#160;of\xc2\xa0&#x22;Gold&quot;", true),
+        ("10\u{a0}kg", html, b"10&nbsp;kg", true),
+        ("5 € – it’s §1", html, b"5 &#8364; &#x2013; it&#146;s \xc2\xa71", true),
+        ("Müller & Söhne", latin1, b"M\xfcller &amp;\xa0S&#246;hne", true),
+        ("R&D <b> Q&", html, b"R&D &lt;b&gt; Q&</p>", true),
+        ("&<", html, b"&&lt;", true),
+        ("a & b", "Content-Type: application/xhtml+xml", b"a &amp; b", true),
+        ("a & b", "Content-Type: application/json", b"a &amp; b", false),
+        ("a & b", "Content-Type: text/plain", b"a &amp; b", false),
+        ("Miller & Daughters", html, b"Miller &amp; Sons", false),
+        ("<b>", html, b"&amp;lt;b&amp;gt;", false),
+        ("ab", html, b"a&#;b a&#99999999999;b a&#xd800;b a&copy;b", false),
+    ] {
+        for (key, is_up) in [("body", is_found), ("body_absent", !is_found)] {
+            let options = format!(r#""{key}": {}"#, crate::base::json::quote(text));
+            let found = outcome(&options, header, body);
+            assert!(found.starts_with(if is_up { "up" } else { "mismatch" }), "{options}: {found}");
+        }
+    }
+}
+
+#[test]
 fn ascii_is_decided_in_every_character_set_that_preserves_it() {
     let page = b"<p>\xce\xf8\xe8\xe1\xea\xe0 error</p>";
     let data = b"{\"name\": \"\xce\xf8\", \"ok\": true}";
