@@ -131,13 +131,6 @@ impl Exchange {
         self.written_values().into_iter().map(Written::secrecy_expanded).max().unwrap_or_default()
     }
 
-    /// Returns whether the query holds a secret, and nothing else does.
-    pub fn has_secret_only_in_query(&self) -> bool {
-        let mut secrets = self.written_values();
-        secrets.retain(|value| value.secrecy_expanded() >= Secrecy::Secret);
-        matches!(secrets[..], [Written::Path(_)])
-    }
-
     /// Returns the HTTP check with its variables expanded, if the preset is `http` or `https`.
     pub fn http_check(&self, environment: Environment<'_>) -> Option<HttpCheck> {
         Some(self.http_preset()?.to_http_check(self.server_name.clone(), environment))

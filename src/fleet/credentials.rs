@@ -6,7 +6,7 @@
 //! agent probes the target.
 
 use super::{BUILT_IN, Fleet, FleetTarget};
-use crate::base::secret::{Environment, Secrecy};
+use crate::base::secret::Environment;
 use crate::base::text::format_list;
 use crate::config::parse_context::Problems;
 use crate::model::Name;
@@ -19,12 +19,6 @@ const NAMED_MAX: usize = 20;
 impl FleetTarget {
     pub fn has_credentials(&self) -> bool {
         self.exchange.http_preset().is_some_and(Preset::has_credentials)
-    }
-
-    /// Returns whether a password or token is given literally instead of through an environment
-    /// variable.
-    pub fn has_literal_credentials(&self) -> bool {
-        self.exchange.secrecy() == Secrecy::Credential
     }
 }
 

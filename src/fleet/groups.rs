@@ -435,10 +435,7 @@ impl Fleet {
     pub(crate) fn derive_targets(&mut self) {
         let by_group: HashMap<&Name, &Vec<Name>> =
             self.groups.iter().rev().map(|group| (&group.name, &group.agents)).collect();
-        let misspelt = if by_group.is_empty() { BTreeMap::new() } else { self.misspelt_groups() };
         for target in &mut self.targets {
-            target.derived.has_misspelt_group =
-                target.group.iter().any(|it| misspelt.contains_key(it));
             let down_when = target.settings.down_when.or(self.defaults.settings.down_when);
             target.derived.is_down_on_any = down_when == Some(DownWhen::Any);
             let agents = target.group.as_ref().and_then(|group| by_group.get(group).copied());
@@ -748,7 +745,7 @@ mod tests {
         };
         assert_eq!(
             ["c3", "c7", "hq"].map(probed),
-            ["c3-nas c7-web shop erp", "c7-nas c7-web shop erp", "c7-web shop erp"]
+            ["c3-nas c7-web erp", "c7-nas c7-web erp", "c7-web shop erp"]
         );
         assert_eq!(parse_fleet(fleet.to_json().as_bytes(), KeyRule::Waived).unwrap(), fleet);
         for (text, problem) in [

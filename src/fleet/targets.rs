@@ -62,8 +62,6 @@ pub struct Derived {
     /// Whether the built-in agent skips this target even when it is assigned to all agents. Set if
     /// the built-in agent is not enabled in the fleet file.
     pub skips_built_in: bool,
-    /// Whether the target's group is not declared, and its name resembles another group's.
-    pub has_misspelt_group: bool,
     /// Whether `down_when` is `any`, in the target's own entry or in `defaults`.
     pub is_down_on_any: bool,
 }

@@ -41,16 +41,12 @@ impl<'f> WrittenSecrets<'f> {
         self.0.extend(values.into_iter().map(|it| (Selector::new(section, name.as_str()), it)));
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// Returns whether any of the secrets is more than a possible one, or is marked as a secret.
+    /// Returns whether any of the secrets is certain, because of where it is or how it is marked.
     pub fn has_certain(&self) -> bool {
         let mut texts = Vec::new();
         for (_, value) in &self.0 {
             match *value {
-                _ if value.secrecy_in_file() > Secrecy::Possible => return true,
+                _ if value.secrecy_in_file() >= Secrecy::Secret => return true,
                 Written::Send(bytes) => texts.push(String::from_utf8_lossy(bytes)),
                 Written::Program(text) | Written::Opaque(text) => texts.push(text.into()),
                 _ => {}
@@ -67,11 +63,10 @@ impl<'f> WrittenSecrets<'f> {
         entries
     }
 
-    /// Returns the highest secrecy among the secrets that `earlier` doesn't have.
-    pub fn added_since(&self, earlier: &WrittenSecrets<'f>) -> Secrecy {
+    /// Returns whether there is a secret or a possible secret that `earlier` doesn't have.
+    pub fn has_more_than(&self, earlier: &WrittenSecrets<'f>) -> bool {
         let known: HashSet<Written<'f>> = earlier.0.iter().map(|(_, value)| *value).collect();
-        let added = self.0.iter().map(|(_, value)| value).filter(|value| !known.contains(value));
-        added.map(|value| value.secrecy_in_file()).max().unwrap_or_default()
+        self.0.iter().any(|(_, value)| !known.contains(value))
     }
 }
 

@@ -139,8 +139,12 @@ impl<'a> ServicePlan<'a> {
 pub fn create_token(data: &Path) -> Result<()> {
     // The service takes over a directory that it doesn't own yet when it starts.
     files::ensure_dir(data)?;
-    let token = hex::encode(&files::random_secret()?[..TOKEN_BYTES]);
-    STORE_SECRET.run(&data.join(TOKEN_FILE), token.as_bytes()).map(drop)
+    STORE_SECRET.run(&data.join(TOKEN_FILE), new_token()?.as_bytes()).map(drop)
+}
+
+/// Returns a random password for a page.
+pub fn new_token() -> Result<String> {
+    Ok(hex::encode(&files::random_secret()?[..TOKEN_BYTES]))
 }
 
 fn address_option(options: &str, name: &str) -> Option<SocketAddr> {

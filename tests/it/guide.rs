@@ -346,18 +346,6 @@ fn every_command_of_the_guide_works() {
 }
 
 #[test]
-fn the_recipe_for_a_token_in_the_help_makes_a_usable_file() {
-    let mut session = Session::new();
-    session.command("tcpmon-manager up till=192.168.1.10:445 --group bakery");
-    let help = run(&mut session.shell("tcpmon-manager set --help"));
-    let help = help.code(0).stdout.replace("\\\n", "");
-    let recipe = help.lines().map(str::trim).filter(|line| line.starts_with("sudo "));
-    assert_eq!(recipe.filter(|line| session.command(line)).count(), 2);
-    let valid = run(&mut session.shell("tcpmon-manager validate fleet.json"));
-    assert!(!valid.code(0).to_string().contains("token"), "{valid}");
-}
-
-#[test]
 fn the_month_end_routine_writes_each_customers_report_and_names_the_unfinished() {
     let guide = document("docs/guide/sites.md");
     let routine = guide.split("```").find_map(|block| block.strip_prefix("sh\nmonth=2026-11\n"));

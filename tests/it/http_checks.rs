@@ -96,6 +96,7 @@ fn add_keeps_passwords_out_of_world_readable_files() {
 
     let site = Site::new(1);
     fs::create_dir_all(site.path("etc/tcpmon")).unwrap();
+    fs::set_permissions(site.path("etc/tcpmon"), fs::Permissions::from_mode(0o755)).unwrap();
     for (file, password, code, mode) in [
         ("variable.json", "${PASSWORD}", 0, 0o644),
         ("literal.json", "hunter2", 0, 0o640),

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Uses one manager as root, the service user and an unrelated user, and checks that none gains another's rights
 # Needs: root python3
-# The service's user owns a data directory that only root can enter from outside, as with DynamicUser= of systemd.
+# The service's user owns a data directory that only root can enter from outside, as with systemd's dynamic users.
 set -eu
 
 cd "$(dirname "$0")/../.."
@@ -87,10 +87,12 @@ check "without the manager, root's menu starts none" says "no manager is running
 check "without the manager, root adds a target" manager add more=127.0.0.1:23
 chown root:root "$dir/etc/fleet.json"
 chmod 644 "$dir/etc/fleet.json"
-check "a secret that would lock the manager out is refused" says "chgrp $service" sh -c "! '$release/tcpmon-manager' set alert:chat webhook=http://127.0.0.1:9/topic --data '$dir/data' 2>&1"
+check "a secret that would lock the manager out is refused" says "chgrp $service" sh -c "! '$release/tcpmon-manager' add 'api=http://127.0.0.1:9/?token=a' --data '$dir/data' 2>&1"
 mkdir "$dir/unused" && chown $service:$service "$dir/unused"
-check "also before the manager's first start" not "$release/tcpmon-manager" set alert:chat webhook=http://127.0.0.1:9/topic --config "$dir/etc/fleet.json" --data "$dir/unused"
-check "a possible secret draws a warning" says "readable by all users" sh -c "'$release/tcpmon-manager' add 'list=http://127.0.0.1:9/?page=2' --data '$dir/data' 2>&1"
+check "also before the manager's first start" not "$release/tcpmon-manager" add 'api=http://127.0.0.1:9/?token=a' --config "$dir/etc/fleet.json" --data "$dir/unused"
+check "so is a possible secret" not manager add 'list=http://127.0.0.1:9/?page=2'
+check "a webhook's URL is accepted" manager set alert:chat webhook=http://127.0.0.1:9/topic
+check "it is in a private file" sh -c "! grep topic '$dir/etc/fleet.json' && grep topic '$dir/data/chat.url'"
 check "the fleet file stays readable" [ "$(stat -c %a "$dir/etc/fleet.json")" = 644 ]
 chgrp $service "$dir/etc/fleet.json"
 check "an unrelated edit works" manager remove more

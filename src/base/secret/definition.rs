@@ -1,16 +1,14 @@
 //! The definition of a secret. It decides which agents get a check, which headers follow a
 //! redirect, whether a fleet file is made private, and what is redacted.
 //!
-//! | part of a request | secrecy | redacted |
-//! |---|---|---|
-//! | a login | credential | the user name and the password |
-//! | the value of an environment variable | secret | all of it |
-//! | a header with a name such as `Authorization` or `X-Api-Key` | credential | the value and its words |
-//! | any other header, except those in [`is_plain_header`] | secret | the value and its words |
-//! | a request body | secret | its values, but not its keys |
-//! | a parameter with a name such as `token`, in the query or after a `;` | secret | its value |
-//! | any other query parameter | possible | its value |
-//! | a hand-written `send` step with more than commands | possible | everything but the commands |
+//! | part of a request | secrecy |
+//! |---|---|
+//! | a login, or a header with a name such as `Authorization` or `X-Api-Key` | credential |
+//! | a variable's value, a body, any other header except a [plain](is_plain_header) one, or a parameter with a name such as `token` | secret |
+//! | any other long query value, or the arguments in a hand-written `send` step | likely |
+//! | a short query value | possible |
+//!
+//! Values and their words are redacted, while keys, names and commands stay readable.
 
 use super::template::Part;
 use super::{Credentials, FreeText};
@@ -24,6 +22,8 @@ const PLAIN_HEADERS: [&str; 4] = ["user-agent", "content-type", "host", "cache-c
 const SECRET_PARAMETERS: [&str; 7] = ["jsessionid", "jwt", "pass", "pw", "pwd", "sig", "signature"];
 /// Common words in the names of parameters that only happen to contain `auth` or `key`.
 const PLAIN_PARAMETERS: [&str; 4] = ["author", "authors", "keyword", "keywords"];
+/// Minimum length of a query value that is taken for a key, whatever its name.
+const KEY_BYTES_MIN: usize = 8;
 /// The words that introduce the token in an `Authorization` header.
 const AUTH_SCHEMES: [&str; 3] = ["basic", "bearer", "token"];
 /// Maximum length of an upper-case word that is taken for a protocol's command, such as `STARTTLS`.
@@ -34,12 +34,14 @@ const COMMAND_BYTES_MAX: usize = 8;
 pub enum Secrecy {
     #[default]
     None,
-    /// It is hidden on display and from the host's other users. It is harmless in most checks, so
-    /// agents get it, with a warning if they are in a group.
+    /// It is hidden on display, and no command writes it where the host's other users can read it.
     Possible,
-    /// It is also kept from the agents in groups, unless they are named.
+    /// It is also kept from the agents in groups, unless they are named, or have found its
+    /// private address with this very check.
+    Likely,
+    /// Only naming an agent in a group sends it there, and any edit closes its file to other users.
     Secret,
-    /// A secret that is known to be a password or token, which the service's public file refuses.
+    /// A secret that is known to be a password or token.
     Credential,
 }
 
@@ -78,7 +80,11 @@ impl RequestPart<'_> {
                 parameters.map(parameter_secrecy).max().unwrap_or_default()
             }
             RequestPart::Send(bytes) if hide_sent(bytes) == bytes => Secrecy::None,
-            RequestPart::Send(_) => Secrecy::Possible,
+            RequestPart::Send(bytes) => {
+                let text = String::from_utf8_lossy(bytes);
+                let highest = http_parts(&text).into_iter().map(RequestPart::secrecy).max();
+                highest.unwrap_or(Secrecy::Likely).min(Secrecy::Likely)
+            }
         }
     }
 
@@ -145,7 +151,13 @@ pub(super) fn parameter_secrecy(parameter: &str) -> Secrecy {
         SECRET_PARAMETERS.contains(&word)
             || (is_secret_name(word) && !PLAIN_PARAMETERS.contains(&word))
     });
-    if is_secret && !value.is_empty() { Secrecy::Secret } else { Secrecy::Possible }
+    if is_secret && !value.is_empty() {
+        Secrecy::Secret
+    } else if form_value(parameter).len() >= KEY_BYTES_MIN {
+        Secrecy::Likely
+    } else {
+        Secrecy::Possible
+    }
 }
 
 /// Judges the text around variables. Punctuation and the labels of variables are not secret.
@@ -230,28 +242,43 @@ fn add_quoted(redactor: &mut Redactor, text: &str) {
     text.split(['"', '\'']).skip(1).step_by(2).for_each(|quoted| redactor.add(quoted));
 }
 
-/// Adds the values in `a=1&b=2`. A parameter without a value may itself be a token, and so may one
-/// that ends in the padding of base64.
+/// Adds the values in `a=1&b=2`.
 fn add_form_values(redactor: &mut Redactor, form: &str) {
-    for parameter in form.split('&') {
-        match parameter.split_once('=') {
-            Some((_, value)) if !matches!(value, "" | "=") => redactor.add(value),
-            _ => redactor.add(parameter),
-        }
+    form.split('&').for_each(|parameter| redactor.add(form_value(parameter)));
+}
+
+/// Returns the value in `name=value`. A parameter without a value may itself be a token, and so may
+/// one that ends in the padding of base64.
+fn form_value(parameter: &str) -> &str {
+    match parameter.split_once('=') {
+        Some((_, value)) if !matches!(value, "" | "=") => value,
+        _ => parameter,
     }
+}
+
+/// Splits the data of a `send` step into parts. Returns none unless it is an HTTP request.
+fn http_parts(text: &str) -> Vec<RequestPart<'_>> {
+    let (head, body) = text.split_once("\r\n\r\n").unwrap_or((text, ""));
+    let mut lines = head.lines();
+    let Some((start, _)) = lines.next().and_then(|line| line.rsplit_once(" HTTP/1.")) else {
+        return Vec::new();
+    };
+    let mut parts = vec![RequestPart::Path(start)];
+    for line in lines.filter(|line| *line != "Connection: close") {
+        let (name, value) = line.split_once(':').unwrap_or(("", line));
+        parts.push(RequestPart::Header { name, value: value.trim() });
+    }
+    if !body.is_empty() {
+        parts.push(RequestPart::Body(body));
+    }
+    parts
 }
 
 /// Adds the secrets in the data of a `send` step. An HTTP request is treated like an HTTP check.
 fn add_sent(redactor: &mut Redactor, text: &str) {
-    let (head, body) = text.split_once("\r\n\r\n").unwrap_or((text, ""));
-    let mut lines = head.lines();
-    if let Some((start, _)) = lines.next().and_then(|line| line.rsplit_once(" HTTP/1.")) {
-        RequestPart::Path(start).add_to(redactor);
-        for line in lines.filter(|line| *line != "Connection: close") {
-            let (name, value) = line.split_once(':').unwrap_or(("", line));
-            RequestPart::Header { name, value: value.trim() }.add_to(redactor);
-        }
-        return add_body(redactor, body);
+    let parts = http_parts(text);
+    if !parts.is_empty() {
+        return parts.into_iter().for_each(|part| part.add_to(redactor));
     }
 
     // Binary protocols have their text between bytes that aren't printable.
@@ -294,7 +321,12 @@ mod tests {
             (Path("/?authorization=c"), Secrecy::Secret),
             (Path("/?author_id=1&keyword=token&design=a&token="), Secrecy::Possible),
             (Send(b"PING\r\n"), Secrecy::None),
-            (Send(b"AUTH k3y7"), Secrecy::Possible),
+            (Path("/?a=1234567&1234567"), Secrecy::Possible),
+            (Path("/?a=12345678"), Secrecy::Likely),
+            (Path("/?a=b&1234567="), Secrecy::Likely),
+            (Send(b"AUTH k3y7"), Secrecy::Likely),
+            (Send(b"GET /?format=json HTTP/1.0\r\n\r\n"), Secrecy::Possible),
+            (Send(b"GET / HTTP/1.0\r\nX-Api-Key: k3y7\r\n\r\n"), Secrecy::Likely),
         ]
         .into_iter()
         .enumerate()

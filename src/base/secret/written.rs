@@ -247,7 +247,7 @@ mod tests {
             (Path("/?token=${env:A}k3y${env:B}"), Secrecy::Possible, "/?token=***"),
             (Path("/?a=${env:A}&apiKey=k3y"), Secrecy::Secret, "/?a=${env:A}&apiKey=***"),
             (Send(b"PING\r\n"), Secrecy::None, "PING\r\n"),
-            (Send(b"AUTH k3y7\r\n"), Secrecy::Possible, "AUTH ***\r\n"),
+            (Send(b"AUTH k3y7\r\n"), Secrecy::Likely, "AUTH ***\r\n"),
             (Url("http://proxy:3128/"), Secrecy::None, "http://proxy:3128/"),
             (Url("http://k3y@h"), Secrecy::Credential, "http://…@h"),
             (Url("http://me:${PW}@h"), Secrecy::None, "http://me:${PW}@h"),
@@ -258,7 +258,7 @@ mod tests {
             (Webhook("https://h/topic"), Secrecy::Secret, "https://h/…"),
             (Webhook("https://h/${TOPIC}"), Secrecy::None, "https://h/${TOPIC}"),
             (Webhook("https://${HOST}/topic"), Secrecy::Possible, "https://${HOST}/…"),
-            (Webhook("${URL}topic?to=http://a"), Secrecy::Possible, "${URL}/…"),
+            (Webhook("${URL}topic?to=http://a"), Secrecy::Likely, "${URL}/…"),
             (Opaque("${A}"), Secrecy::Possible, "***"),
         ] {
             assert_eq!((value.secrecy_in_file(), &*value.shown()), (secrecy, shown));

@@ -1,6 +1,12 @@
-//! Classifies IP addresses as local, private or public.
+//! Classifies IP addresses as own, private or public, and hosts as local or not.
 
 use std::net::IpAddr;
+
+use super::Host;
+
+/// The domains in which private networks name their devices.
+const LOCAL_DOMAINS: [&str; 7] =
+    [".local", ".lan", ".home", ".home.arpa", ".internal", ".localdomain", ".fritz.box"];
 
 /// How far away an IP address is. Variants are ordered from nearest to farthest.
 ///
@@ -23,7 +29,7 @@ impl AddressScope {
     pub fn classify(ip: IpAddr, is_own: impl FnOnce(IpAddr) -> bool) -> AddressScope {
         let ip = ip.to_canonical();
         match ip {
-            _ if ip.is_loopback() || is_own(ip) => AddressScope::Own,
+            _ if ip.is_loopback() || ip.is_unspecified() || is_own(ip) => AddressScope::Own,
             IpAddr::V4(v4) if v4.is_private() || v4.is_link_local() => AddressScope::Private,
             // Shared address space (RFC 6598), used by carrier-grade NAT and overlay networks.
             IpAddr::V4(v4) if matches!(v4.octets(), [100, 64..=127, ..]) => AddressScope::Private,
@@ -40,9 +46,39 @@ impl AddressScope {
     }
 }
 
+impl Host {
+    /// Returns whether the host is written as a private or loopback address, or as a name that has no
+    /// dot or is in a local domain. Such a host may be a different device in each network.
+    pub(crate) fn is_local(&self) -> bool {
+        match self {
+            Host::Ip(ip) => !AddressScope::is_public(*ip),
+            Host::Name(name) => {
+                let name = name.trim_end_matches('.');
+                let dotted = format!(".{name}").to_ascii_lowercase();
+                !name.contains('.')
+                    || self.zoned().is_some()
+                    || LOCAL_DOMAINS.iter().any(|domain| dotted.ends_with(domain))
+            }
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_host_is_local_by_the_way_it_is_written() {
+        let local = "10.0.0.7 127.0.0.1 0.0.0.0 fd00::1 fe80::1%eth0.7 localhost nas nas. NAS.Lan. \
+                     fritz.box tv.fritz.box a.home.arpa db.internal";
+        let others =
+            "203.0.113.7 2001:db8::1 example.org nas.example.org. my.plan notfritz.box lan.org";
+        for (hosts, is_local) in [(local, true), (others, false)] {
+            for host in hosts.split(' ') {
+                assert_eq!(Host::from(host).is_local(), is_local, "{host}");
+            }
+        }
+    }
 
     #[test]
     fn addresses_are_own_private_or_public() {

@@ -434,7 +434,7 @@ mod tests {
     fn a_variable_in_the_path_or_body_is_a_credential() {
         let script = r#"{"preset": "http", "path": "/${env:A}?k=${env:A}&${A}", "request_body": "${env:A} ${A}"}"#;
         let fleet = parse("", script).unwrap();
-        assert!(fleet.targets[0].has_credentials() && !fleet.targets[0].has_literal_credentials());
+        assert!(fleet.targets[0].has_credentials());
         let targets = sent(&fleet, Some("a/b+ c"));
         let json = agent_config_json(&targets);
         assert!(json.contains(r#""/a/b%2B%20c?k=a%2Fb%2B%20c&${A}""#), "{json}");

@@ -5,26 +5,54 @@ use std::collections::BTreeMap;
 use super::placement::{Placement, Placements, Stage, written_scope};
 use super::{Candidate, Outcome, Roster, Rule, Sighting};
 use crate::base::hint;
+use crate::base::secret::Secrecy;
 use crate::base::text::{format_list, limit_lines};
 use crate::base::units::AddressScope;
 use crate::fleet::{Fleet, FleetTarget};
 use crate::model::Name;
 
 /// Maximum number of agents or targets that a message lists by name.
-pub(super) const NAMED_MAX: usize = 10;
-pub(super) const HOW_TO_CHOOSE: &str = "to choose, set the target's \"agents\"";
+const NAMED_MAX: usize = 10;
+const HOW_TO_CHOOSE: &str = "to choose, set the target's \"agents\"";
+
+/// A sentence about a target, and the agents that would have to be named in order to probe it.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Explanation {
+    text: String,
+    left_out: Vec<Name>,
+}
+
+impl Explanation {
+    /// Returns the text, followed by the command that gives one of `targets` to such an agent.
+    fn with_remedy(&self, targets: &[&str]) -> String {
+        let (who, agent) = match &self.left_out[..] {
+            [] => return self.text.clone(),
+            [agent] => (agent.as_str(), agent.as_str()),
+            _ => ("one of them", "AGENT"),
+        };
+        let target = if let [target] = targets { target } else { "NAME" };
+        let command = hint::manager(&format!("set {target} agents={agent}"));
+        format!("{}; if {who} should probe it, run: {command}", self.text)
+    }
+}
+
+/// Returns a line for each different explanation, which starts with the names of its targets.
+fn summarise<'t>(explanations: impl Iterator<Item = (&'t Name, Explanation)>) -> Vec<String> {
+    let mut names: BTreeMap<Explanation, Vec<&str>> = BTreeMap::new();
+    for (name, explanation) in explanations {
+        names.entry(explanation).or_default().push(name.as_str());
+    }
+    let lines = names.iter().map(|(explanation, names)| {
+        format!("{}: {}", format_list(names, NAMED_MAX), explanation.with_remedy(names))
+    });
+    lines.collect()
+}
 
 impl Fleet {
-    /// Returns a phrase such as `attic, because its group says so`, which completes "probed by".
-    /// The fleet must have been [assigned](Fleet::assign) with the same `placements`.
+    /// Returns a phrase such as `probed by attic, because its group says so`. The fleet must have
+    /// been [assigned](Fleet::assign) with the same `placements`.
     pub(crate) fn describe_probers(&self, target: &FleetTarget, placements: &Placements) -> String {
-        let agents = self.agents.iter().map(|agent| agent.name.clone());
-        let agents: Vec<Name> = match target.assigned_agents() {
-            Some(assigned) => assigned.to_vec(),
-            None => agents.filter(|agent| target.probed_by(agent)).collect(),
-        };
-        let who = if agents.is_empty() { "nobody".into() } else { format_list(&agents, NAMED_MAX) };
-        format!("{who}, because {}", self.reasons(target, placements.of(target)).join(", and "))
+        Roster::of(self).explain(target, placements).with_remedy(&[target.name.as_str()])
     }
 
     /// Returns a log line for the targets that have other agents than in `before`, which is the
@@ -44,32 +72,37 @@ impl Fleet {
         targets: impl Iterator<Item = &'t FleetTarget>,
         placements: &Placements,
     ) -> Vec<String> {
-        let mut names: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-        for target in targets {
-            let description = self.describe_probers(target, placements);
-            names.entry(description).or_default().push(target.name.as_str());
-        }
-        let lines = names.iter().map(|(description, names)| {
-            format!("{}: probed by {description}", format_list(names, NAMED_MAX))
-        });
-        lines.collect()
+        let roster = Roster::of(self);
+        summarise(targets.map(|target| (&target.name, roster.explain(target, placements))))
     }
 
-    fn reasons(&self, target: &FleetTarget, placement: Option<&Placement>) -> Vec<String> {
-        let reason = match &target.group {
-            _ if target.agents.is_some() => "its \"agents\" key says so".to_string(),
-            Some(group) if target.derived.group_agents.is_some() => {
-                format!("its group {group} says so")
+    /// Returns lines about the agents in groups that an edit of `before` leaves out. The edit must
+    /// not have removed or reordered any targets.
+    pub(crate) fn exclusions_since(&self, before: &Fleet, placements: &Placements) -> Vec<String> {
+        let roster = Roster::of(self);
+        let old_roster = Roster::of(before);
+        let mut exclusions = Vec::new();
+        for (index, target) in self.targets.iter().enumerate() {
+            let placement = placements.of(target);
+            let old = before.targets.get(index).filter(|old| old.address == target.address);
+            let was_named = old.is_some_and(|old| old.probers().is_some());
+            let mut agents = roster.left_out(target, placement);
+            if let Some(old) = old.filter(|old| old.exchange == target.exchange) {
+                let known = old_roster.left_out(old, placement);
+                agents.retain(|agent| !known.contains(agent));
             }
-            _ if target.kind.is_heartbeat() => {
-                "a heartbeat that names no agent checks in at the manager".to_string()
+            let Some(mut exclusion) = roster.exclusion(target, agents) else { continue };
+            // Only the manager has the catalogue and the results that let an agent keep a target.
+            if old.is_some() && target.exchange.secrecy() < Secrecy::Likely {
+                if was_named && written_scope(target) != Some(AddressScope::Public) {
+                    exclusion.text += ", unless they have found it already";
+                } else if placement.is_some_and(|it| it.stage == Stage::Elsewhere) {
+                    continue;
+                }
             }
-            _ if target.has_credentials() => {
-                "credentials reach only the agents that a target or its group names".to_string()
-            }
-            _ => return Roster::of(self).reasons(target, placement),
-        };
-        vec![reason]
+            exclusions.push((&target.name, exclusion));
+        }
+        summarise(exclusions.into_iter())
     }
 
     /// Returns a warning for each of `targets` that the rules may have given to the wrong agents.
@@ -80,23 +113,48 @@ impl Fleet {
         sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
     ) -> Vec<String> {
         let roster = Roster::of(self);
+        let misspelt =
+            if self.groups.is_empty() { BTreeMap::new() } else { self.misspelt_groups() };
         let mut warnings = Vec::new();
         for target in targets.iter().filter(|target| target.probers().is_none()) {
             let placement = placements.of(target);
+            let typo = target.group.as_ref().and_then(|group| misspelt.get(group));
+            let is_unplaced = !placement.is_some_and(Placement::is_held);
+            if let Some(typo) = typo.filter(|_| is_unplaced) {
+                if !roster.left_out(target, placement).is_empty() {
+                    warnings.push(format!("{}: {typo}", target.name));
+                }
+            }
             let warning = match placement.and_then(|placement| roster.warning(target, placement)) {
                 None if placement.is_some_and(|placement| placement.is_unconfirmed) => {
                     unanswered_warning(self, target, sighting)
                 }
                 None if placement.is_some_and(Placement::is_held) => None,
-                None => roster.withheld_warning(target, sighting),
+                None => roster.withheld_warning(target, placement, sighting),
                 warning => warning,
             };
             warnings.extend(warning);
         }
         limit_lines(&mut warnings, NAMED_MAX, |n| format!("the same applies to {n} more"));
-        warnings.extend(self.exposure_warnings(targets, Some(placements)));
         warnings
     }
+}
+
+/// Returns why `target` has its agents, unless the manager has chosen them.
+fn fixed_reason(target: &FleetTarget) -> Option<String> {
+    Some(match &target.group {
+        _ if target.agents.is_some() => "its \"agents\" key says so".to_string(),
+        Some(group) if target.derived.group_agents.is_some() => {
+            format!("its group {group} says so")
+        }
+        _ if target.kind.is_heartbeat() => {
+            "a heartbeat that names no agent checks in at the manager".to_string()
+        }
+        _ if target.has_credentials() => {
+            "credentials reach only the agents that a target or its group names".to_string()
+        }
+        _ => return None,
+    })
 }
 
 /// Warns if an address in the manager's LAN that has never answered has been tried in vain. A
@@ -136,48 +194,86 @@ impl Roster<'_> {
         (!names.is_empty()).then(|| format_list(&names, NAMED_MAX))
     }
 
-    fn reasons(&self, target: &FleetTarget, placement: Option<&Placement>) -> Vec<String> {
-        let mut reasons = Vec::new();
-        if self.candidates.len() > 1 || placement.is_some_and(|it| it.stage == Stage::Home) {
-            reasons.extend(placement.and_then(|placement| placement.describe(target)));
+    /// Returns the agents that don't get `target` because they are in a group. Once one of its
+    /// agents has found the address, those at other places don't count.
+    fn left_out(&self, target: &FleetTarget, placement: Option<&Placement>) -> Vec<Name> {
+        if target.probers().is_some() {
+            return Vec::new();
         }
-        for (rule, reason) in [
-            (Rule::Secret, "the check has a secret, which is kept from the agents in groups"),
-            (Rule::OtherCustomer, "its group has a token, so it is kept from other groups' agents"),
-            (
-                Rule::MisspeltGroup,
-                "its group may be misspelt, so it is kept from other groups' agents",
-            ),
-            (Rule::Anchor, "it is an anchor of"),
-            (Rule::Kept, "it stays with the agents that probed it before the upgrade"),
-        ] {
-            match self.agents_by_rule(target, placement, rule) {
-                Some(agents) if rule == Rule::Anchor => reasons.push(format!("{reason} {agents}")),
-                Some(agents) => reasons.push(format!("{reason} ({agents})")),
-                None => {}
+        let found = placement.filter(|&placement| {
+            let mut rules = self.rules(target, Some(placement));
+            rules.any(|(it, rule)| rule.assigns() && placement.was_found_by(&it.agent.name))
+        });
+        let mut agents = Vec::new();
+        for (Candidate { agent, .. }, rule) in self.rules(target, placement) {
+            let is_elsewhere = found.is_some_and(|it| !it.admits(target, &agent.name, false));
+            if matches!(rule, Rule::Secret | Rule::OtherGroup) && !is_elsewhere {
+                agents.push(agent.name.clone());
             }
+        }
+        agents
+    }
+
+    /// Says why the agents that are `left_out` don't get `target`, unless there are none.
+    fn exclusion(&self, target: &FleetTarget, left_out: Vec<Name>) -> Option<Explanation> {
+        let reason = if left_out.is_empty() {
+            return None;
+        } else if target.exchange.secrecy() >= Secrecy::Likely {
+            "it may contain a secret, so it is kept from the agents in groups"
+        } else if self.is_of_customer(target) {
+            "its group has a token, so it is kept from the agents of other groups"
+        } else {
+            "a group's private address isn't tried by the agents of other groups"
+        };
+        let text = format!("{reason} ({})", format_list(&left_out, NAMED_MAX));
+        Some(Explanation { text, left_out })
+    }
+
+    /// Says who probes `target`, and why.
+    fn explain(&self, target: &FleetTarget, placements: &Placements) -> Explanation {
+        let placement = placements.of(target);
+        let mut reasons = Vec::from_iter(fixed_reason(target));
+        let mut left_out = Vec::new();
+        if reasons.is_empty() {
+            left_out = self.left_out(target, placement);
+            let has_choice = self.candidates.len() > left_out.len() + 1;
+            if has_choice || placement.is_some_and(|it| it.stage == Stage::Home) {
+                reasons.extend(placement.and_then(|placement| placement.describe(target)));
+            }
+            let anchored = self.agents_by_rule(target, placement, Rule::Anchor);
+            reasons.extend(anchored.map(|agents| format!("it is an anchor of {agents}")));
+            reasons.extend(self.exclusion(target, left_out.clone()).map(|it| it.text));
         }
         if reasons.is_empty() {
             reasons.push("it is not limited to certain agents".to_string());
         }
-        reasons
+
+        let all = self.fleet.agents.iter().map(|agent| agent.name.clone());
+        let agents: Vec<Name> = match target.assigned_agents() {
+            Some(assigned) => assigned.to_vec(),
+            None => all.filter(|agent| target.probed_by(agent)).collect(),
+        };
+        let who = if agents.is_empty() { "nobody".into() } else { format_list(&agents, NAMED_MAX) };
+        let text = format!("probed by {who}, because {}", reasons.join(", and "));
+        Explanation { text, left_out }
     }
 
-    /// Warns if a check succeeds from none of its agents, and its secret keeps it from others.
+    /// Warns if a check succeeds from none of its agents, and is kept from others.
     fn withheld_warning(
         &self,
         target: &FleetTarget,
+        placement: Option<&Placement>,
         sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
     ) -> Option<String> {
-        let excluded = self.agents_by_rule(target, None, Rule::Secret)?;
+        let exclusion = self.exclusion(target, self.left_out(target, placement))?;
         let agents = target.assigned_agents()?.iter();
         let seen: Vec<Sighting> = agents.map(|agent| sighting(target, agent)).collect();
         let has_failed = seen.iter().any(|seen| seen.outcome >= Outcome::Unresolved);
         (has_failed && !seen.iter().any(|seen| seen.has_succeeded)).then(|| {
+            let name = target.name.as_str();
             format!(
-                "{}: the check fails from its agents, and its secret is kept from the agents in \
-                 groups ({excluded}), which may be the only ones that reach it; {HOW_TO_CHOOSE}",
-                target.name
+                "{name}: the check fails from its agents, and {}",
+                exclusion.with_remedy(&[name])
             )
         })
     }
@@ -197,14 +293,6 @@ impl Roster<'_> {
 
     fn warning(&self, target: &FleetTarget, placement: &Placement) -> Option<String> {
         let name = &target.name;
-        if let Some(agents) = self.agents_by_rule(target, Some(placement), Rule::MisspeltGroup) {
-            let group = target.group.as_ref()?;
-            return Some(format!(
-                "{name}: the group {group} may be misspelt, so this private address is kept from \
-                 {agents}; correct the target's group, or confirm it: {}",
-                hint::manager(&format!("set group:{group} title={group}"))
-            ));
-        }
         if placement.is_held() && !placement.is_unconfirmed && !placement.rivals.is_empty() {
             let holders = format_list(&placement.holders, NAMED_MAX);
             let rivals = format_list(&placement.rivals, NAMED_MAX);
@@ -231,23 +319,7 @@ impl Roster<'_> {
                 format_list(&placement.holders, NAMED_MAX)
             ));
         }
-        // Leave out the agents that the rules would assign anyway.
-        let fresh = Placement { kept: Vec::new(), ..placement.clone() };
-        let mut surplus = Vec::new();
-        let rules = self.rules(target, Some(placement)).zip(self.rules(target, Some(&fresh)));
-        for ((candidate, rule), (_, new_rule)) in rules {
-            let is_settled = fresh.is_held() || new_rule == Rule::OtherCustomer;
-            if rule == Rule::Kept && !new_rule.assigns() && is_settled {
-                surplus.push(candidate.agent.name.as_str());
-            }
-        }
-        (!surplus.is_empty()).then(|| {
-            format!(
-                "{name}: still probed by {}, which would not get a new target with this address \
-                 and group; {HOW_TO_CHOOSE}",
-                format_list(&surplus, NAMED_MAX)
-            )
-        })
+        None
     }
 }
 

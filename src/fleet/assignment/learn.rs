@@ -8,7 +8,7 @@
 //! For a loopback address, each host is a place of its own. Most such targets simply stay on the
 //! manager's host, so that there is nothing to learn about them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -148,16 +148,20 @@ impl Placements {
             let targets: Vec<&FleetTarget> = at_address.iter().map(|(_, target)| *target).collect();
             let mut placement = self.of(targets[0]).unwrap_or(&UNTRIED).clone();
             placement.forget_absent(fleet, |agent| sighting(targets[0], agent).is_revoked);
-            let scouts = roster.scouts(&targets, &placement, sighting);
+            let mut scouts = roster.scouts(&targets, &placement, sighting);
             if !self.anchored_elsewhere.contains(&address) {
                 placement.stay_in_lan(&self.home, &targets, &scouts, sighting);
+            }
+            if written_scope(targets[0]).is_none() && placement.stage != Stage::Pinned {
+                placement.learn_resolution(targets[0], &scouts);
+                // An agent that has thereby lost another group's name must not claim it.
+                scouts = roster.scouts(&targets, &placement, sighting);
             }
             if targets[0].is_on_loopback() && targets.iter().any(|it| it.derived.is_down_on_any) {
                 placement.learn_loopback_of_lan(&self.home, &scouts);
             } else {
                 placement.learn(targets[0], &scouts);
             }
-            placement.release_kept(&roster, &targets, &scouts);
             if placement != *UNTRIED {
                 learned.push(address, placement);
             }
@@ -187,6 +191,41 @@ impl Placements {
                 }
             }
         }
+    }
+
+    /// Leaves a private address with an agent that was named for it in `current` and has reached it,
+    /// if `next` moves the target to a group without agents. Returns whether there was any.
+    pub fn keep_found(
+        &mut self,
+        current: &Fleet,
+        next: &Fleet,
+        sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
+    ) -> bool {
+        let labelled =
+            next.targets.iter().filter(|it| it.group.is_some() && it.probers().is_none());
+        let labelled: HashMap<&Name, &FleetTarget> = labelled.map(|it| (&it.name, it)).collect();
+        let mut has_changed = false;
+        for old in &current.targets {
+            let (Some(agents), Some(new)) = (old.probers(), labelled.get(&old.name)) else {
+                continue;
+            };
+            let has_place = self.of(new).is_some_and(|it| it.is_held() && !it.is_unconfirmed);
+            if has_place || new.address != old.address {
+                continue;
+            }
+            let finder = agents.iter().find(|agent| {
+                let seen = sighting(old, agent);
+                let scope = written_scope(old).or(seen.scope);
+                seen.has_succeeded && scope.is_some_and(|scope| scope != AddressScope::Public)
+            });
+            if let Some(finder) = finder {
+                let holders = vec![finder.clone()];
+                let placement = Placement { stage: Stage::Elsewhere, holders, ..UNTRIED.clone() };
+                self.by_address.insert(key_of(new), Arc::new(placement));
+                has_changed = true;
+            }
+        }
+        has_changed
     }
 
     /// Returns the targets that another place holds only because the manager's LAN has had no
@@ -249,13 +288,9 @@ impl Placement {
     fn forget_absent(&mut self, fleet: &Fleet, is_revoked: impl Fn(&Name) -> bool) {
         let agents = || fleet.agents.iter().filter(|agent| !agent.is_implied).chain(&fleet.invited);
         let had_holders = !self.holders.is_empty();
-        for names in [
-            &mut self.holders,
-            &mut self.rivals,
-            &mut self.private_for,
-            &mut self.public_for,
-            &mut self.kept,
-        ] {
+        for names in
+            [&mut self.holders, &mut self.rivals, &mut self.private_for, &mut self.public_for]
+        {
             names.retain(|name| agents().any(|agent| agent.name == *name) && !is_revoked(name));
         }
         // The manager's LAN can hold an address without having an agent.
@@ -273,7 +308,7 @@ impl Placement {
         sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
     ) {
         let mut at_home = scouts.iter().filter(|it| it.seen.location == Some(Location::Home));
-        if self.is_unclaimed() && at_home.any(|scout| scout.seen.resolves_to_lan) {
+        if !self.is_held() && at_home.any(|scout| scout.seen.resolves_to_lan) {
             self.stage = Stage::Home;
             self.is_unconfirmed = true;
         }
@@ -297,11 +332,11 @@ impl Placement {
     }
 
     fn learn(&mut self, target: &FleetTarget, scouts: &[Scout<'_>]) {
-        match written_scope(target) {
-            _ if self.stage == Stage::Pinned => return,
-            Some(AddressScope::Own) => return self.learn_loopback(scouts),
-            Some(_) => {}
-            None => self.learn_resolution(scouts),
+        if self.stage == Stage::Pinned {
+            return;
+        }
+        if target.is_on_loopback() {
+            return self.learn_loopback(scouts);
         }
         let inside: Vec<&Scout<'_>> =
             scouts.iter().filter(|scout| self.is_private_for(target, scout.name)).collect();
@@ -397,19 +432,25 @@ impl Placement {
     }
 
     /// Records for which agents a host name is private.
-    fn learn_resolution(&mut self, scouts: &[Scout<'_>]) {
+    fn learn_resolution(&mut self, target: &FleetTarget, scouts: &[Scout<'_>]) {
         for scout in scouts {
+            // A portal may hijack a name that used to work. An agent in a group would lose another
+            // group's name for good, and miss that outage.
+            let may_be_hijacked = scout.is_grouped
+                && target.group.is_some()
+                && scout.seen.has_succeeded
+                && scout.seen.is_failing;
             match scout.seen.scope {
                 Some(AddressScope::Public) => {
                     add_name(&mut self.public_for, scout.name);
                     self.private_for.retain(|name| name != scout.name);
                     self.holders.retain(|name| name != scout.name);
                 }
-                Some(_) => {
+                Some(_) if !may_be_hijacked => {
                     add_name(&mut self.private_for, scout.name);
                     self.public_for.retain(|name| name != scout.name);
                 }
-                None => {}
+                _ => {}
             }
         }
         self.restart_without_holders();
@@ -471,37 +512,6 @@ impl Placement {
             } else if answers_here && scout.seen.location.is_some() {
                 self.holders.retain(|name| name != scout.name);
             }
-        }
-    }
-
-    /// Stops keeping the agents that the rules assign anyway, and those that can't reach the
-    /// address although its holders can.
-    fn release_kept(
-        &mut self,
-        roster: &Roster<'_>,
-        targets: &[&FleetTarget],
-        scouts: &[Scout<'_>],
-    ) {
-        if self.kept.is_empty() {
-            return;
-        }
-        let mut holders = scouts.iter().filter(|scout| self.holders.contains(scout.name));
-        let is_answering = holders.any(|scout| scout.seen.outcome == Outcome::Answered);
-        for Scout { name, seen, .. } in scouts {
-            let is_public = written_scope(targets[0]).or(seen.scope) == Some(AddressScope::Public);
-            let is_assigned = (is_public || self.holders.contains(name))
-                && targets.iter().all(|target| {
-                    let mut rules = roster.rules(target, None);
-                    rules.all(|(it, rule)| it.agent.name != **name || rule != Rule::OtherCustomer)
-                });
-            let is_useless = is_answering && !seen.has_succeeded && seen.has_failed();
-            if is_assigned || is_useless {
-                self.kept.retain(|kept| kept != *name);
-            }
-        }
-        self.kept.retain(|kept| scouts.iter().any(|scout| scout.name == kept));
-        if self.kept.is_empty() {
-            self.kept_groups.clear();
         }
     }
 }

@@ -9,19 +9,19 @@
 //! | 1 | the target or its group has `agents` | if it is listed |
 //! | 2 | the target is a heartbeat or has credentials | if it is the manager |
 //! | 3 | the target is one of the agent's anchors | yes |
-//! | 4 | the agent is in a group, and the check has a secret, except a query that it has already | no |
-//! | 5 | the agent probed the target before the manager had these rules | yes |
-//! | 6 | the agent is in a group, and the target's group has a `token_file` | no |
-//! | 7 | the agent is in a group, the target's group may be misspelt, and its private address has no place | no |
-//! | 8 | the address is private for the agent | if the [`Placement`] admits it |
-//! | 9 | otherwise | yes |
+//! | 4 | the agent is in a group, and the check is likely to have a secret | no |
+//! | 5 | the agent is in a group, and the target is another group's own | no |
+//! | 6 | the address is private for the agent | if the [`Placement`] admits it |
 //!
-//! If that leaves nobody, the manager probes the target.
+//! Otherwise it does. If that leaves nobody, the manager probes the target.
+//!
+//! A target is a group's own if its address is private, or if the group has a `token_file`. Row 5
+//! doesn't apply to an agent that has found the target's private address. Nor does row 4, if that
+//! agent already has this very check, and its secret is not certain.
 
 mod describe;
 mod learn;
 mod placement;
-mod secrets;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, LazyLock};
@@ -32,7 +32,6 @@ pub use placement::Placements;
 use super::{BUILT_IN, Fleet, FleetAgent, FleetTarget};
 use crate::base::secret::Secrecy;
 use crate::base::units::AddressScope;
-use crate::fleet::Catalogue;
 use crate::model::Name;
 use placement::{Placement, written_scope};
 
@@ -53,16 +52,14 @@ pub struct Assignment {
 enum Rule {
     Anchor,
     Secret,
-    Kept,
-    OtherCustomer,
-    MisspeltGroup,
+    OtherGroup,
     OtherPlace,
     Default,
 }
 
 impl Rule {
     fn assigns(self) -> bool {
-        matches!(self, Rule::Anchor | Rule::Kept | Rule::Default)
+        matches!(self, Rule::Anchor | Rule::Default)
     }
 }
 
@@ -75,9 +72,11 @@ struct Candidate<'f> {
 
 /// What the rules need to know about a fleet, looked up once for all targets.
 struct Roster<'f> {
+    fleet: &'f Fleet,
     candidates: Vec<Candidate<'f>>,
-    invited: &'f [FleetAgent],
-    catalogue: &'f Catalogue,
+    /// The agents that would be candidates if they had joined.
+    invited: Vec<Candidate<'f>>,
+    has_ungrouped: bool,
     /// The groups with a `token_file`, which belong to customers even if they have no agents.
     customer_groups: HashSet<&'f Name>,
     /// Whether the manager can take a target, which it can't if a remote agent has its name.
@@ -87,63 +86,93 @@ struct Roster<'f> {
 impl<'f> Roster<'f> {
     fn of(fleet: &'f Fleet) -> Roster<'f> {
         let grouped: HashSet<&Name> = fleet.groups.iter().flat_map(|group| &group.agents).collect();
-        let agents = fleet.agents.iter().filter(|agent| !agent.is_implied);
         // The manager is never at a customer's site, even if a group lists it.
-        let candidates = agents.map(|agent| Candidate {
+        let candidate = |agent: &'f FleetAgent| Candidate {
             agent,
             is_grouped: grouped.contains(&agent.name) && !agent.is_built_in(),
-        });
+        };
+        let agents = fleet.agents.iter().filter(|agent| !agent.is_implied);
+        let candidates: Vec<Candidate<'f>> = agents.map(candidate).collect();
         let customers = fleet.groups.iter().filter(|group| group.token_file.is_some());
         let mut all = fleet.all_agents();
         Roster {
-            candidates: candidates.collect(),
-            invited: &fleet.invited,
-            catalogue: &fleet.catalogue,
+            fleet,
+            has_ungrouped: candidates.iter().any(|candidate| !candidate.is_grouped),
+            candidates,
+            invited: fleet.invited.iter().map(candidate).collect(),
             customer_groups: customers.map(|group| &group.name).collect(),
             has_fallback: all.all(|agent| agent.is_built_in() || agent.name.as_str() != BUILT_IN),
         }
     }
 
     /// Returns each candidate with the rule that decides for it. `placement` is `None` if the
-    /// target's address is to be treated as public.
+    /// target's address is to be treated as if it had no place.
     fn rules<'a>(
         &'a self,
         target: &'a FleetTarget,
         placement: Option<&'a Placement>,
     ) -> impl Iterator<Item = (Candidate<'f>, Rule)> + 'a {
-        let has_secret = target.exchange.secrecy() >= Secrecy::Secret;
-        // Earlier releases gave such a query to all agents, and taking it back wouldn't protect it.
-        let informed = if has_secret && target.exchange.has_secret_only_in_query() {
-            self.catalogue.unnamed_holders(target).unwrap_or_default()
-        } else {
-            Vec::new()
+        let secrecy = target.exchange.secrecy();
+        let candidates = self.candidates.iter();
+        candidates.map(move |&it| (it, self.rule(it, target, secrecy, placement)))
+    }
+
+    /// Returns the rule that decides for one candidate. `secrecy` is that of the target's check.
+    fn rule(
+        &self,
+        Candidate { agent, is_grouped }: Candidate<'_>,
+        target: &FleetTarget,
+        secrecy: Secrecy,
+        placement: Option<&Placement>,
+    ) -> Rule {
+        let name = &agent.name;
+        if agent.anchors.contains(&target.name) {
+            return Rule::Anchor;
+        }
+        if is_grouped {
+            // Other targets may share the address, so holding it is not enough.
+            let is_holder = placement.is_some_and(|placement| placement.was_found_by(name));
+            let keeps_check = || is_holder && self.fleet.had_check(name, target);
+            if secrecy >= Secrecy::Secret || (secrecy == Secrecy::Likely && !keeps_check()) {
+                return Rule::Secret;
+            }
+            let keeps_target = || is_holder && self.fleet.had_target(name, target);
+            if self.is_groups_own(target, name, placement) && !keeps_target() {
+                return Rule::OtherGroup;
+            }
+        }
+        let must_wait = is_grouped && self.has_ungrouped;
+        if placement.is_some_and(|placement| !placement.admits(target, name, must_wait)) {
+            return Rule::OtherPlace;
+        }
+        Rule::Default
+    }
+
+    fn is_of_customer(&self, target: &FleetTarget) -> bool {
+        target.group.as_ref().is_some_and(|group| self.customer_groups.contains(group))
+    }
+
+    /// Returns whether `target` is in a group, and must be kept from `agent` if that is in another.
+    fn is_groups_own(
+        &self,
+        target: &FleetTarget,
+        agent: &Name,
+        placement: Option<&Placement>,
+    ) -> bool {
+        if target.group.is_none() {
+            return false;
+        }
+        let is_private = match written_scope(target) {
+            Some(AddressScope::Private) => true,
+            Some(AddressScope::Public) => false,
+            // With `down_when=any`, a loopback address is meant to be a different host everywhere.
+            Some(AddressScope::Own) => !target.derived.is_down_on_any,
+            None => {
+                target.address.host.is_local()
+                    || placement.is_some_and(|placement| placement.private_for.contains(agent))
+            }
         };
-        let is_of_customer =
-            target.group.as_ref().is_some_and(|group| self.customer_groups.contains(group));
-        let may_be_misplaced = target.derived.has_misspelt_group
-            && written_scope(target) == Some(AddressScope::Private)
-            && placement.is_some_and(|placement| !placement.is_held());
-        let has_ungrouped = self.candidates.iter().any(|candidate| !candidate.is_grouped);
-        self.candidates.iter().map(move |&candidate| {
-            let Candidate { agent, is_grouped } = candidate;
-            let must_wait = is_grouped && has_ungrouped;
-            let rule = if agent.anchors.contains(&target.name) {
-                Rule::Anchor
-            } else if is_grouped && has_secret && !informed.contains(&agent.name) {
-                Rule::Secret
-            } else if placement.is_some_and(|placement| placement.keeps(target, &agent.name)) {
-                Rule::Kept
-            } else if is_grouped && is_of_customer {
-                Rule::OtherCustomer
-            } else if is_grouped && may_be_misplaced {
-                Rule::MisspeltGroup
-            } else if placement.is_some_and(|place| !place.admits(target, &agent.name, must_wait)) {
-                Rule::OtherPlace
-            } else {
-                Rule::Default
-            };
-            (candidate, rule)
-        })
+        is_private || self.is_of_customer(target)
     }
 
     /// Returns the assignment of a target that names no agents, or `None` if all agents probe it.
@@ -161,10 +190,13 @@ impl<'f> Roster<'f> {
         }
         if agents.is_empty() {
             // Wait for a holder whose machine is being replaced.
-            let holders = placement.iter().flat_map(|placement| &placement.holders);
-            let is_invited = |name: &&Name| self.invited.iter().any(|agent| agent.name == **name);
-            if target.exchange.secrecy() < Secrecy::Secret {
-                agents.extend(holders.filter(is_invited).cloned());
+            for &candidate in &self.invited {
+                let name = &candidate.agent.name;
+                if placement.is_some_and(|placement| placement.holders.contains(name))
+                    && self.rule(candidate, target, target.exchange.secrecy(), placement).assigns()
+                {
+                    agents.push(name.clone());
+                }
             }
         }
         if agents.is_empty() && self.has_fallback {
@@ -213,7 +245,7 @@ impl FleetTarget {
 impl Fleet {
     /// Assigns the targets that name no agents.
     ///
-    /// Without `placements`, every address is treated as public.
+    /// Without `placements`, no address has a place.
     pub(crate) fn assign(&mut self, placements: Option<&Placements>) {
         let assignments = self.assignments(placements);
         for (target, assignment) in self.targets.iter_mut().zip(assignments) {

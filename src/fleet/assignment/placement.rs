@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::{Arc, LazyLock};
 
-use super::{Location, Roster, Rule};
+use super::{Candidate, Location, Roster, Rule};
 use crate::base::json::{self, Field, Value, object_fields};
 use crate::base::keyword::words;
 use crate::base::units::{AddressScope, Cidr, Host};
@@ -48,18 +48,13 @@ pub struct Placement {
     /// For such a name, the agents that have resolved it to a public address. If they fail to
     /// resolve it later, that is an outage.
     pub(super) public_for: Vec<Name>,
-    /// The agents that probed the address before the upgrade that introduced these rules, and that
-    /// might otherwise lose it.
-    pub(super) kept: Vec<Name>,
-    /// The groups of the targets at this address at the time of that upgrade.
-    pub(super) kept_groups: Vec<Name>,
     /// Whether the manager's LAN holds the address although it has never answered there.
     pub(super) is_unconfirmed: bool,
 }
 
 object_fields!(Placement: holders or Vec::<Name>::new(), rivals or Vec::<Name>::new(),
-    private_for or Vec::<Name>::new(), kept or Vec::<Name>::new(), public_for or Vec::<Name>::new(),
-    kept_groups or Vec::<Name>::new(), is_unconfirmed or false; stage);
+    private_for or Vec::<Name>::new(), public_for or Vec::<Name>::new(),
+    is_unconfirmed or false; stage);
 
 /// The placement of an address about which nothing is known yet.
 pub(super) static UNTRIED: LazyLock<Placement> = LazyLock::new(Placement::default);
@@ -74,21 +69,27 @@ impl Placement {
         Placement { stage: Stage::Home, holders, is_unconfirmed: true, ..UNTRIED.clone() }
     }
 
-    /// Returns whether no agent has a claim to the address, from an answer or an earlier release.
-    pub(super) fn is_unclaimed(&self) -> bool {
-        !self.is_held() && self.kept.is_empty()
+    /// Returns whether `agent` is at the place where the address has answered.
+    pub(super) fn was_found_by(&self, agent: &Name) -> bool {
+        !self.is_unconfirmed && self.holders.contains(agent)
     }
 
-    /// Makes `agents` the holders if only a place can explain why the target had no other agents.
-    /// Returns whether it did.
-    fn recover(&mut self, roster: &Roster<'_>, target: &FleetTarget, agents: &[Name]) -> bool {
-        let eligible = roster.rules(target, None).filter(|(_, rule)| *rule == Rule::Default);
-        let (holders, others): (Vec<Name>, Vec<Name>) = eligible
-            .map(|(candidate, _)| candidate.agent.name.clone())
-            .partition(|name| agents.contains(name));
+    /// Makes `agents` the holders if only a place can explain why the target had just those.
+    fn recover(&mut self, roster: &Roster<'_>, target: &FleetTarget, agents: &[Name]) {
+        let mut holders = Vec::new();
+        let mut others = Vec::new();
+        let mut is_explained = true;
+        for (Candidate { agent, .. }, rule) in roster.rules(target, None) {
+            if matches!(rule, Rule::Default | Rule::OtherGroup) {
+                let had_target = agents.contains(&agent.name);
+                is_explained &= had_target == rule.assigns();
+                let names = if had_target { &mut holders } else { &mut others };
+                names.push(agent.name.clone());
+            }
+        }
         let scope = written_scope(target);
-        if holders.is_empty() || others.is_empty() || scope == Some(AddressScope::Public) {
-            return false;
+        if holders.is_empty() || is_explained || scope == Some(AddressScope::Public) {
+            return;
         }
         if !self.is_held() {
             let is_home = scope == Some(AddressScope::Own)
@@ -99,12 +100,6 @@ impl Placement {
             }
             self.holders = holders;
         }
-        true
-    }
-
-    pub(super) fn keeps(&self, target: &FleetTarget, agent: &Name) -> bool {
-        let has_same_group = target.group.iter().all(|group| self.kept_groups.contains(group));
-        has_same_group && self.kept.contains(agent)
     }
 
     pub(super) fn is_private_for(&self, target: &FleetTarget, agent: &Name) -> bool {
@@ -134,7 +129,6 @@ impl Placement {
     pub(super) fn is_trial(&self, target: &FleetTarget, agents: &[Name]) -> bool {
         matches!(self.stage, Stage::Ungrouped | Stage::Everyone)
             && !agents.is_empty()
-            && self.kept.is_empty()
             && agents.iter().all(|agent| self.is_private_for(target, agent))
     }
 }
@@ -183,7 +177,8 @@ impl Placements {
         let known =
             if self.by_address.is_empty() { None } else { self.by_address.get(&key_of(target)) };
         let known = known.map(Arc::as_ref);
-        if target.is_on_loopback() && known.is_none_or(Placement::is_unclaimed) {
+        let is_held = known.is_some_and(Placement::is_held);
+        if target.is_on_loopback() && !is_held {
             let other = self.of_other_spelling(target).filter(|_| !target.derived.is_down_on_any);
             return other.or(known).or(Some(&*UNTRIED));
         }
@@ -195,7 +190,7 @@ impl Placements {
         {
             return known.filter(|known| !known.is_unconfirmed).or(is_private.then_some(&*UNTRIED));
         }
-        if is_in_lan && known.is_none_or(Placement::is_unclaimed) {
+        if is_in_lan && !is_held {
             return Some(&self.home);
         }
         known.or(is_private.then_some(&*UNTRIED))
@@ -213,7 +208,7 @@ impl Placements {
             address.endpoint.host = host;
             let placement: &Placement = self.by_address.get(&address.to_string())?;
             let has_answered = matches!(placement.stage, Stage::Home | Stage::Elsewhere);
-            (has_answered && placement.kept.is_empty()).then_some(placement)
+            has_answered.then_some(placement)
         })
     }
 
@@ -291,10 +286,8 @@ impl Placements {
         }
     }
 
-    /// Takes over from an earlier release, unless that has already happened. Each target keeps the
-    /// agents that the fleet's catalogue last recorded for it. Returns whether it took over.
-    ///
-    /// This also recovers the places of addresses after the saved list was lost.
+    /// Recovers the places of addresses from the agents that the fleet's catalogue last recorded,
+    /// if there is no saved list. Returns whether there was none.
     pub fn adopt(&mut self, fleet: &Fleet) -> bool {
         if std::mem::replace(&mut self.is_current, true) {
             return false;
@@ -302,13 +295,9 @@ impl Placements {
         let roster = Roster::of(fleet);
         for target in fleet.targets.iter().filter(|target| target.probers().is_none()) {
             let Some(agents) = fleet.catalogue.last_agents(target) else { continue };
-            let placement = Arc::make_mut(self.by_address.entry(key_of(target)).or_default());
-            if fleet.catalogue.was_placed(target) && placement.recover(&roster, target, &agents) {
-                continue;
-            }
-            placement.kept = if placement.is_held() { placement.holders.clone() } else { agents };
-            if let Some(group) = target.group.as_ref() {
-                add_name(&mut placement.kept_groups, group);
+            if fleet.catalogue.was_placed(target) {
+                let placement = Arc::make_mut(self.by_address.entry(key_of(target)).or_default());
+                placement.recover(&roster, target, &agents);
             }
         }
         true
@@ -417,8 +406,8 @@ mod tests {
             );
             let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
             let mut placement = Placement::default();
-            let is_recovered =
-                placement.recover(&Roster::of(&fleet), &fleet.targets[0], &names(agents));
+            placement.recover(&Roster::of(&fleet), &fleet.targets[0], &names(agents));
+            let is_recovered = placement.is_held();
             assert_eq!(is_recovered.then_some(placement.stage), expected, "{host} {agents}");
             if is_recovered {
                 assert_eq!(placement.holders, names(agents), "{host}");

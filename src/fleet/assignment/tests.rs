@@ -121,6 +121,20 @@ impl Play {
         }
     }
 
+    /// Replaces the targets, as the manager does after an edit, and returns who probes the first.
+    fn edit(&mut self, targets: &str) -> String {
+        self.fleet.update_catalogue(self.fleet.catalogue.stamp().offset_by(1));
+        let mut next = Play::new(targets).fleet;
+        next.catalogue = self.fleet.catalogue.clone();
+        let mut placements = self.placements.clone();
+        placements.keep_found(&self.fleet, &next, &|target, agent| self.sighting(target, agent));
+        self.placements = placements;
+        next.assign(Some(&self.placements));
+        next.update_catalogue(next.catalogue.stamp().offset_by(1));
+        self.fleet = next;
+        probers(&self.fleet)
+    }
+
     fn warnings(&self) -> String {
         let Play { fleet, placements, .. } = self;
         fleet
@@ -144,7 +158,12 @@ fn the_first_rule_that_applies_decides() {
         (http(r#""request_body": "a""#), ungrouped),
         (http(r#""headers": {"User-Agent": "a"}"#), ALL),
         (http(r#""path": "/?token=a""#), ungrouped),
-        (http(r#""path": "/?page=a""#), ALL),
+        (http(r#""path": "/?format=json&view=1234567""#), ALL),
+        (http(r#""path": "/?format=json&appid=12345678""#), ungrouped),
+        (http(r#""path": "/?12345678""#), ungrouped),
+        (r#""script": [{"send": "AUTH k3y7\r\n"}]"#.to_string(), ungrouped),
+        (r#""script": [{"send": "PING\r\n"}]"#.to_string(), ALL),
+        (r#""script": [{"send": "GET /?format=json HTTP/1.0\r\n\r\n"}]"#.to_string(), ALL),
         (r#""group": "bank", "down_when": 5"#.to_string(), ungrouped),
         (r#""group": "websites""#.to_string(), ALL),
     ] {
@@ -358,7 +377,7 @@ fn a_new_loopback_target_stays_on_the_managers_host_even_if_it_only_answers_else
         (r#""tags": []"#, &["local"][..], "local"),
         (r#""tags": []"#, &["attic", "local"], "attic local"),
         (r#""tags": []"#, &[], ALL),
-        (r#""group": "florist""#, &["local"], ALL),
+        (r#""group": "florist""#, &["local"], "attic cabin porch local"),
         (r#""group": "shop""#, &["local"], "shop"),
         (r#""agents": ["cabin"]"#, &["local"], "cabin"),
         (r#""down_when": "any""#, &["local"], ALL),
@@ -505,87 +524,135 @@ fn a_loopback_address_that_a_whole_lan_held_goes_to_the_host_that_answers() {
 }
 
 #[test]
-fn an_upgrade_keeps_the_agents_that_reach_a_target() {
-    let mut play = Play::upgraded(NAS, "[]");
-    assert_eq!(play.see("xxxxx"), ALL);
-    assert_eq!(play.see("+x-++"), "attic porch shop local");
-    assert!(play.warnings().contains("and to shop"), "{}", play.warnings());
-
-    let mut play =
-        Play::upgraded(r#"{"name": "t", "address": "203.0.113.1:1", "group": "bank"}"#, "[]");
-    assert_eq!(play.see("ppppp"), ALL);
-    assert!(play.warnings().starts_with("t: still probed by shop,"), "{}", play.warnings());
-
-    let mut play = Play::upgraded(r#""www www.example.org:80""#, "[]");
-    assert_eq!(play.see("ppppp"), ALL);
-    assert_eq!(play.placements.by_address.len(), 0);
-
-    let secret =
-        r#"{"name": "t", "address": "h:1", "script": {"preset": "http", "request_body": "a"}}"#;
-    assert_eq!(Play::upgraded(secret, "[]").see("....."), "attic cabin porch local");
-}
-
-#[test]
 fn the_pins_of_an_earlier_release_stay() {
     let mut play = Play::upgraded(NAS, r#"[{"address": "192.168.1.10:445", "agents": ["cabin"]}]"#);
     assert_eq!(play.see("+x+++"), "cabin");
     assert!(play.placements.json().contains(r#""stage":"pinned","holders":["cabin"]"#));
 }
 
+/// Returns a target called `nas` with more `keys`.
+fn nas_at(address: &str, keys: &str) -> String {
+    format!(r#"{{"name": "nas", "address": "{address}", {keys}}}"#)
+}
+
+const IN_FLORIST: &str = r#""group": "florist""#;
+const UNGROUPED: &str = "attic cabin porch local";
+
 #[test]
-fn an_agent_in_a_group_keeps_only_a_secret_query_that_it_has_already() {
-    let query = r#""api http://h/?token=a""#;
-    let named = r#"{"name": "api", "address": "h:80", "agents": ["shop"],
-        "script": {"preset": "http", "path": "/?token=a"}}"#;
-    let header = r#"{"name": "api", "address": "h:80",
-        "script": {"preset": "http", "path": "/?token=a", "headers": {"A": "b"}}}"#;
-    for (before, after, is_kept) in [
-        (query, query, true),
-        (
-            query,
-            &named.replace(r#""agents": ["shop"]"#, r#""was": "api""#).replacen("api", "new", 1),
-            true,
-        ),
-        (query, r#""other http://h/?token=a""#, false),
-        (query, r#""api http://h/?token=b""#, false),
-        (r#""api http://h/""#, query, false),
-        (named, query, false),
-        (header, header, false),
+fn an_agent_in_a_group_never_tries_another_groups_private_address() {
+    for address in ["192.168.1.10:445", "[fd00::1]:445", "nas:445", "nas.lan:445", "localhost:445"]
+    {
+        let mut play = Play::new(&nas_at(address, IN_FLORIST));
+        assert!(!probers(&play.fleet).contains("shop"), "{address}");
+        play.see("xxx+x");
+        assert_eq!(play.see("xxx+x"), UNGROUPED, "{address}");
+        let reason = play.fleet.describe_probers(&play.fleet.targets[0], &play.placements);
+        assert!(reason.contains("other groups (shop)"), "{reason}");
+        assert!(play.warnings().contains("set nas agents=shop"), "{}", play.warnings());
+
+        play.fleet.agents[3].anchors.push(play.fleet.targets[0].name.clone());
+        assert!(play.see(".....").contains("shop"), "{address}");
+    }
+}
+
+#[test]
+fn an_agent_loses_another_groups_name_that_is_private_for_it() {
+    for (steps, expected) in [
+        (&["ppppp"][..], ALL),
+        (&["pppnp"], ALL),
+        (&["ppp+p", "ppp+p"], UNGROUPED),
+        (&["xxx+x", "xxx+x"], UNGROUPED),
+        (&["nnn+n", "nnn+n"], UNGROUPED),
+        (&["x+x+x"], "cabin porch"),
     ] {
-        let mut catalogue = Play::upgraded(before, "[]").fleet.catalogue;
-        // The decision must survive being recorded.
-        for now in [Wall(2), Wall(3)] {
-            let mut play = Play::new(after);
-            play.fleet.catalogue = catalogue;
-            play.fleet.assign(Some(&play.placements));
-            play.fleet.update_catalogue(now);
-            play.see(".....");
-            assert_eq!(probers(&play.fleet).contains("shop"), is_kept, "{before} {after}");
-            assert_eq!(play.warnings().contains("(shop) have the check's secret"), is_kept);
-            catalogue = play.fleet.catalogue;
+        let mut play = Play::new(&nas_at("nas.example.org:445", IN_FLORIST));
+        let mut last = String::new();
+        for outcomes in steps {
+            play.fleet.update_catalogue(Wall(1));
+            last = play.see(outcomes);
+        }
+        assert_eq!(last, expected, "{steps:?}");
+    }
+}
+
+#[test]
+fn a_private_address_stays_with_the_agent_that_has_found_it() {
+    let query = |query| format!(r#""script": {{"preset": "http", "path": "/?{query}"}}"#);
+    for address in ["192.168.1.10:445", "nas.lan:445", "nas.example.org:445"] {
+        let nas = |keys: &str| nas_at(address, keys);
+        let plain = nas(r#""tags": []"#);
+        let renamed = nas(IN_FLORIST).replacen("nas", "files", 1);
+        for (after, expected) in [
+            (nas(IN_FLORIST), "shop"),
+            (nas(r#""group": "bank""#), "shop"),
+            (renamed.clone(), "shop"),
+            (nas(&query("format=json")), "shop"),
+            (nas(r#""agents": ["attic"]"#), "attic"),
+            (nas(&query("appid=12345678")), "local"),
+            (nas(&query("token=a")), "local"),
+            // Another group's device may have the same address.
+            (format!("{renamed}, {plain}"), "local"),
+        ] {
+            let mut play = Play::new(&plain);
+            play.see("xxx.x");
+            assert_eq!(play.see("xxx+x"), "shop");
+            assert_eq!(play.edit(&after), expected, "{after}");
+            assert_eq!(play.see("xxxxx"), expected, "{after}");
+            let reason = play.fleet.describe_probers(&play.fleet.targets[0], &play.placements);
+            assert_eq!(reason.contains("agents=shop"), expected == "local", "{reason}");
         }
     }
 }
 
 #[test]
-fn validation_warns_about_secrets_and_agents_in_groups() {
-    let play = Play::new(
-        r#""open http://h/", "query http://h/?id=1", {"name": "sent", "address": "h:1", "script": [{"send": "AUTH k3y7"}]},
-        {"name": "body", "address": "h:1", "script": {"preset": "http", "request_body": "a"}}"#,
-    );
-    let warnings = play.fleet.secret_warnings();
-    let subjects: Vec<&str> = warnings.iter().filter_map(|line| line.split(':').next()).collect();
-    assert_eq!(subjects, ["body", "query, sent"]);
+fn a_device_that_leaves_its_sites_group_stays_there_only_if_it_has_answered() {
+    for (outcomes, expected) in [("...+.", "shop"), ("...x.", "attic cabin porch local?")] {
+        let mut play = Play::new(&nas_at("192.168.1.10:445", r#""group": "shop""#));
+        play.see(outcomes);
+        assert_eq!(play.edit(&nas_at("192.168.1.10:445", IN_FLORIST)), expected);
+        assert_eq!(play.see("....."), expected);
+    }
+}
+
+#[test]
+fn an_upgrade_leaves_a_found_address_alone_unless_the_check_has_a_certain_secret() {
+    let found = r#"[{"address": "192.168.1.10:80", "agents": ["shop"], "stage": "elsewhere",
+        "holders": ["shop"], "kept": ["cabin"]}, {"address": "", "agents": [], "stage": "pinned"}]"#;
+    let query = |query| format!(r#""script": {{"preset": "http", "path": "/?{query}"}}"#);
+    for (address, keys, expected) in [
+        ("192.168.1.10:80", IN_FLORIST.to_string(), "shop"),
+        ("192.168.1.10:80", query("action=getstatus"), "shop"),
+        ("192.168.1.10:80", query("token=a"), "local"),
+        ("203.0.113.1:80", query("action=getstatus"), UNGROUPED),
+    ] {
+        let mut play = Play::upgraded(&nas_at(address, &keys), found);
+        for now in [2, 3] {
+            play.fleet.update_catalogue(Wall(now));
+            assert_eq!(play.see("....."), expected, "{address} {keys}");
+        }
+    }
+}
+
+#[test]
+fn a_labelled_device_waits_for_the_replacement_of_its_agent() {
+    let mut play = Play::new(NAS);
+    play.see("xxx.x");
+    play.see("xxx+x");
+    play.edit(&nas_at("192.168.1.10:445", IN_FLORIST));
+    for (is_invited, expected) in [(true, ""), (false, "shop")] {
+        play.fleet.set_invited(|agent| is_invited && agent.name.as_str() == "shop");
+        assert_eq!(play.see("....."), expected);
+        play.fleet.update_catalogue(Wall(10));
+    }
 }
 
 #[test]
 fn an_address_that_only_a_group_holds_is_warned_about() {
-    for target in [NAS, r#"{"name": "nas", "address": "192.168.1.10:445", "group": "florist"}"#] {
-        let mut play = Play::new(target);
-        play.see("xxx.x");
-        assert_eq!(play.see("xxx+x"), "shop");
-        assert!(play.warnings().contains("different device: to shop; to choose"), "{target}");
-    }
+    let mut play = Play::new(NAS);
+    play.see("xxx.x");
+    assert_eq!(play.see("xxx+x"), "shop");
+    assert!(play.warnings().contains("different device: to shop; to choose"));
+
     let mut play = Play::new(NAS);
     assert_eq!(play.see("x+x.x"), "cabin porch");
     assert_eq!(play.warnings(), "");
@@ -695,25 +762,16 @@ fn locating_reports_a_change_of_either_the_lans_or_the_agents_in_them() {
 }
 
 #[test]
-fn a_private_address_in_a_misspelt_group_is_kept_from_other_groups() {
-    for (address, group, is_kept) in [
+fn a_misspelt_group_is_warned_about_if_it_keeps_a_target_from_an_agent() {
+    for (address, group, is_warned) in [
         ("192.168.1.10:445", "sohp", true),
         ("192.168.1.10:445", "Shop", true),
         ("192.168.1.10:445", "florist", false),
         ("192.168.1.10:445", "shop2", false),
         ("203.0.113.7:445", "sohp", false),
     ] {
-        let mut play =
-            Play::new(&format!(r#"{{"name": "t", "address": "{address}", "group": "{group}"}}"#));
+        let mut play = Play::new(&nas_at(address, &format!(r#""group": "{group}""#)));
         play.see("xxxxx");
-        assert_eq!(!play.see("xxxxx").contains("shop"), is_kept, "{address} in {group}");
-        assert_eq!(play.warnings().contains("may be misspelt"), is_kept, "{address} in {group}");
+        assert_eq!(play.warnings().contains("did you mean"), is_warned, "{address} in {group}");
     }
-
-    let mut play = Play::new(r#"{"name": "t", "address": "192.168.1.10:445", "group": "sohp"}"#);
-    play.see("xxxxx");
-    let title = [crate::fleet::edit::Setting::new("title", "sohp")];
-    play.fleet.set(&play.fleet.selector("group:sohp"), &title, None).unwrap();
-    play.fleet.derive_targets();
-    assert!(play.see("xxxxx").contains("shop"));
 }

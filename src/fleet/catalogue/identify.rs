@@ -269,16 +269,6 @@ impl Catalogue {
         Some(agents.map(|(name, _)| name.clone()).collect())
     }
 
-    /// Like [`Catalogue::last_agents`], but only if they had this very check without being named.
-    pub fn unnamed_holders(&self, target: &FleetTarget) -> Option<Vec<Name>> {
-        let known = self.predecessor(target)?;
-        let (_, first_named) = self.last_location(known);
-        if first_named.is_some() || known.latest().state.traits.check != check_of(target) {
-            return None;
-        }
-        self.last_agents(target)
-    }
-
     /// Returns the listed target with the address of `target`, and with its name or previous name.
     fn predecessor(&self, target: &FleetTarget) -> Option<&CatalogueTarget> {
         let known = self.listed(&target.name).or_else(|| self.listed(target.was.as_ref()?))?;
@@ -289,6 +279,34 @@ impl Catalogue {
     pub fn was_placed(&self, target: &FleetTarget) -> bool {
         let traits = self.listed(&target.name).map(|known| &known.latest().state.traits);
         traits.is_some_and(|traits| traits.is_derived && !traits.is_trial)
+    }
+}
+
+impl Fleet {
+    /// Returns whether `agent` had `target`, at its present address, when the catalogue was last
+    /// updated.
+    pub(crate) fn had_target(&self, agent: &Name, target: &FleetTarget) -> bool {
+        self.version_given_to(agent, target).is_some()
+    }
+
+    /// Like [`Fleet::had_target`], but only if the check is still the same.
+    pub(crate) fn had_check(&self, agent: &Name, target: &FleetTarget) -> bool {
+        let version = self.version_given_to(agent, target);
+        version.is_some_and(|version| version.state.traits.check == check_of(target))
+    }
+
+    fn version_given_to(&self, agent: &Name, target: &FleetTarget) -> Option<&Version> {
+        let catalogue = &*self.catalogue;
+        // The target may have been renamed without a `was` key.
+        let known = catalogue.predecessor(target).or_else(|| {
+            catalogue.targets().find(|known| {
+                known.is_listed()
+                    && catalogue.is_same_service(known, target)
+                    && self.target(&known.label).is_none()
+            })
+        })?;
+        let agents = catalogue.final_agents(known.latest());
+        agents.is_none_or(|agents| agents.contains(agent)).then(|| known.latest())
     }
 }
 

@@ -11,8 +11,7 @@ use std::time::Duration;
 use crate::base::error::{Error, ErrorKind, Result};
 use crate::base::json::Field;
 use crate::base::{hint, text};
-use crate::fleet::{KeyRule, WrittenSecrets, parse_fleet};
-use crate::manager::fleet_file::{READ, absolute_path};
+use crate::manager::fleet_file::absolute_path;
 use crate::model::maintenance::AGENT;
 use crate::net::control_socket;
 use crate::sys::files::{self, Account, Owner};
@@ -30,9 +29,6 @@ const SERVE: &str = "tcpmon-manager serve";
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(5);
 /// How long the manager may fail those checks before the command gives up.
 const UNRESPONSIVE_MAX: Duration = Duration::from_secs(35);
-
-/// The group ID with which systemd 257 and later show the files of a service with a dynamic user.
-const NOBODY_GID: u32 = 65_534;
 
 /// Request to apply the fleet file now. It fails with the file's problems, one per line.
 pub const LOAD: &str = "load";
@@ -177,20 +173,11 @@ pub(super) fn recreate_command(copy: &Path, path: &Path) -> String {
     let is_service = path == Path::new(SERVICE_FLEET_FILE);
     let manager =
         Account::owning(copy).filter(|_| is_service || Owner::controlling(copy).is_some());
-    let bytes = READ.run(copy, b"").ok().flatten().unwrap_or_default();
-    let (Some(manager), Ok(fleet)) = (manager, parse_fleet(&bytes, KeyRule::Waived)) else {
+    let Some(manager) = manager else {
         let sudo = if is_service { "sudo " } else { "" };
         return format!("{sudo}cp -p {} {}", shell_word(copy), shell_word(path));
     };
-    let access = if is_service && WrittenSecrets::of(&fleet).is_empty() {
-        // This is how the file is installed, because the service's IDs may change at a restart.
-        "-m 644".to_string()
-    } else if is_service && manager.gid == NOBODY_GID {
-        "-m 640 -g tcpmon-manager".to_string()
-    } else {
-        format!("-m 640 -g {}", manager.gid)
-    };
-    format!("sudo install {access} {} {}", shell_word(copy), shell_word(path))
+    format!("sudo install -m 640 -g {} {} {}", manager.gid, shell_word(copy), shell_word(path))
 }
 
 fn shell_word(path: &Path) -> String {
@@ -216,14 +203,11 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let copy = dir.path().join("fleet.copy");
         let gid = Account::owning(dir.path()).unwrap().gid;
-        let secret = r#"{"alerts":[{"name":"chat","webhook":"http://127.0.0.1:9/topic"}]}"#;
-        for (fleet, path, command) in [
-            ("{}", SERVICE_FLEET_FILE, "sudo install -m 644"),
-            (secret, SERVICE_FLEET_FILE, &format!("sudo install -m 640 -g {gid}")),
-            ("not a fleet", SERVICE_FLEET_FILE, "sudo cp -p"),
-            (secret, "/home/me/fleet.json", "cp -p"),
+        std::fs::write(&copy, "{}").unwrap();
+        for (path, command) in [
+            (SERVICE_FLEET_FILE, format!("sudo install -m 640 -g {gid}")),
+            ("/home/me/fleet.json", "cp -p".to_string()),
         ] {
-            std::fs::write(&copy, fleet).unwrap();
             let expected = format!("{command} {} {path}", copy.display());
             assert_eq!(recreate_command(&copy, path.as_ref()), expected);
         }

@@ -1,21 +1,22 @@
-//! Saves a receiver's password or URL in a private file, because other users can often read the fleet
-//! file.
+//! Saves a receiver's password or URL, or a group's token, in a private file that the manager can read.
 
 use std::path::PathBuf;
 
-use crate::base::error::Result;
-use crate::base::units::HttpUrl;
+use crate::base::error::{Error, Result};
+use crate::base::secret::Template;
 use crate::fleet::Fleet;
-use crate::fleet::edit::{Selector, Setting};
-use crate::manager::command::control_client::SERVICE_FLEET_FILE;
-use crate::manager::command::editor::{Caller, FleetEditor};
+use crate::fleet::edit::{Section, Selector, Setting};
+use crate::manager::command::editor::FleetEditor;
 use crate::manager::fleet_file;
 use crate::model::Name;
-use crate::model::alert::UrlTemplate;
+use crate::net::service_plan::new_token;
 use crate::sys::files::{self, FileOperation, Owner, STORE_SECRET};
 
 /// Maximum number of candidates to try when looking for an unused name for a file.
 const FILE_NAMES_MAX: usize = 100;
+
+/// The keys of a receiver whose values can be in a file instead, each with the file's extension.
+const MOVABLE_KEYS: [(&str, &str); 2] = [("webhook", "url"), ("password", "password")];
 
 /// Deletes a file that [`save`] has written.
 pub(super) const DELETE: FileOperation =
@@ -51,39 +52,97 @@ pub(super) fn save(
     Err(format!("{receiver}.{extension} exists: remove the unused .{extension} files").into())
 }
 
-/// Returns `settings` with the URL of a `webhook` moved to a private file, if the manager is a service.
-/// A URL with variables stays, because only the fleet file expands them.
-pub(super) fn move_webhook(
+/// Returns `settings` with a receiver's URL or password moved to a private file, if the fleet file
+/// has to stay readable by all users. A value with variables stays, because only that file expands them.
+pub(super) fn move_secrets(
     editor: &FleetEditor<'_>,
     select: impl Fn(&Fleet) -> Vec<Selector>,
     settings: &[Setting],
 ) -> Result<Vec<Setting>> {
     let mut settings = settings.to_vec();
-    let webhook = settings.iter().position(|it| it.key == "webhook" && !it.value.is_empty());
-    let Some(index) = webhook else { return Ok(settings) };
-    if settings.iter().all(|setting| setting.key != "webhook_file") {
-        // The URL replaces one that is in a file.
-        settings.push(Setting::new("webhook_file", ""));
+    for (key, extension) in MOVABLE_KEYS {
+        let index = settings.iter().position(|it| it.key == key && !it.value.is_empty());
+        let Some(index) = index else { continue };
+        let mut fleet = fleet_file::read(&editor.path).unwrap_or_default();
+        let selectors = select(&fleet);
+        let Some(receiver) = selectors.last().filter(|it| it.section == Section::Alert) else {
+            continue;
+        };
+        let file_key = format!("{key}_file");
+        if settings.iter().all(|setting| setting.key != file_key) {
+            // The value replaces one that is in a file.
+            settings.push(Setting::new(&file_key, ""));
+        }
+        let template = settings[index].value.parse::<Template>().ok();
+        let Some(secret) = template.and_then(|it| it.expand(&|_| None).ok()) else { continue };
+        let must_move = fleet_file::must_stay_public(&editor.path, editor.data.as_deref());
+        if !must_move || service_dir(editor).is_none() {
+            continue;
+        }
+
+        // Try the edit first, so that a mistake leaves no file behind.
+        for selector in &selectors {
+            fleet.set(selector, &settings, None)?;
+        }
+        let name = receiver.name.parse::<Name>();
+        let file =
+            save(editor, name.as_ref().map_or(key, Name::as_str), extension, secret.expose())?;
+        settings[index].value.clear();
+        settings.retain(|setting| setting.key != file_key);
+        settings.push(Setting::new(&file_key, &file));
     }
-    let url = settings[index].value.clone();
-    let is_literal = url.parse::<UrlTemplate<HttpUrl>>().is_ok_and(|url| url.literal().is_some());
-    // A command line may name any file, while the menu always edits its manager's.
-    let is_services = matches!(editor.caller, Caller::Menu { .. })
-        || editor.path.as_os_str() == SERVICE_FLEET_FILE;
-    if !is_literal || !is_services || service_dir(editor).is_none() {
-        return Ok(settings);
+    Ok(settings)
+}
+
+/// A group's token that has just been created.
+pub(super) struct NewToken {
+    pub path: PathBuf,
+    token: String,
+}
+
+impl NewToken {
+    /// Creates the `token_file` that `settings` give to a group, unless it exists.
+    pub(super) fn create(
+        editor: &FleetEditor<'_>,
+        select: impl Fn(&Fleet) -> Vec<Selector>,
+        settings: &[Setting],
+    ) -> Result<Option<NewToken>> {
+        let setting = settings.iter().find(|it| it.key == "token_file" && !it.value.is_empty());
+        let Some(setting) = setting else { return Ok(None) };
+        let path = fleet_file::base_dir(&editor.path).join(&setting.value);
+        let selectors = select(&fleet_file::read(&editor.path).unwrap_or_default());
+        if files::exists(&path) || selectors.iter().any(|it| it.section != Section::Group) {
+            return Ok(None);
+        }
+
+        let data = editor.data.as_deref().filter(|_| files::is_root());
+        let manager = data.and_then(|data| fleet_file::manager_of(&editor.path, data));
+        let manager = manager.filter(|manager| manager.uid != 0);
+        let creator = Owner::controlling(&path).map(|owner| owner.uid);
+        if manager.zip(creator).is_some_and(|(manager, creator)| manager.uid != creator) {
+            return Err(Error::new(format!(
+                "the manager couldn't read {}, which is in another user's directory: choose a file \
+                 in the manager's data directory",
+                path.display()
+            )));
+        }
+        let token = new_token()?;
+        if STORE_SECRET.run(&path, token.as_bytes())?.is_none() {
+            return Ok(None);
+        }
+        if let (Some(manager), None) = (manager, creator) {
+            manager.take(&path)?;
+        }
+        Ok(Some(NewToken { path, token }))
     }
 
-    // Try the edit first, so that a mistake leaves no file behind.
-    let mut fleet = fleet_file::read(&editor.path)?;
-    let mut receiver = None;
-    for selector in select(&fleet) {
-        fleet.set(&selector, &settings, None)?;
-        receiver = selector.name.parse::<Name>().ok();
+    /// Returns the lines that give the login.
+    pub(super) fn describe(&self, fleet: &Fleet) -> [String; 3] {
+        let page = fleet.page.link_to("").unwrap_or_else(|| "the status page".to_string());
+        [
+            format!("created {}", self.path.display()),
+            format!("the group logs in at {page}"),
+            format!("  with any user name, and the password {}", self.token),
+        ]
     }
-    let file = save(editor, receiver.as_ref().map_or("webhook", Name::as_str), "url", &url)?;
-    settings[index].value.clear();
-    settings.retain(|setting| setting.key != "webhook_file");
-    settings.push(Setting::new("webhook_file", &file));
-    Ok(settings)
 }

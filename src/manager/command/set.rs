@@ -52,13 +52,9 @@ KEY=VALUE, the command lists the settings that differ from the defaults.
   set alert:phone webhook=https://ntfy.sh/my-topic quiet=22:00-07:00
   set --fleet zone=Europe/Berlin page.title=Home
   set group:bakery title='Bakery'
-A group's token is the password for its page. To create one for a service:
-  sudo install -m 600 -o $(sudo stat -Lc %u /var/lib/tcpmon-manager) \\
-    /proc/sys/kernel/random/uuid /var/lib/tcpmon-manager/bakery.token
-  sudo tcpmon-manager set group:bakery \\
-    token_file=/var/lib/tcpmon-manager/bakery.token
-For a manager in a terminal, put 16 or more random characters into a file with
-mode 600 beside the fleet file, and give its name as token_file.",
+  set group:bakery token_file=bakery.token
+A group's token is the password for its page. If its file doesn't exist, the
+command creates it, and prints the login.",
     positionals_max: SETTINGS_MAX,
 };
 
@@ -132,11 +128,12 @@ pub(super) fn apply(
     select: impl Fn(&Fleet) -> Vec<Selector>,
     settings: &[Setting],
 ) -> Result<Edited<SetOutcome>> {
-    let settings = &secret_file::move_webhook(editor, &select, &with_implied(settings))?;
+    let settings = &secret_file::move_secrets(editor, &select, &with_implied(settings))?;
     let lacks_format = has_value(settings, ["webhook", "webhook_file"])
         && settings.iter().all(|setting| setting.key != "body");
     let is_rename = settings.iter().any(|setting| setting.key == "name");
-    editor.edit(|fleet| {
+    let token = secret_file::NewToken::create(editor, &select, settings)?;
+    let edited = editor.edit(|fleet| {
         let loaded = if is_rename { editor.loaded_fleet() } else { None };
         let before = fleet.clone();
         let mut changes = Vec::new();
@@ -147,11 +144,18 @@ pub(super) fn apply(
                 .extend(result.map_err(|error| error + &title_hint(&before, &selector, settings))?);
         }
         let mut outcome = SetOutcome { changes, hints: hints(&before, fleet) };
+        outcome.hints.extend(exclusion_hints(editor, &before, fleet));
         if lacks_format {
             choose_formats(&before, fleet, fleet_file::base_dir(&editor.path), &mut outcome)?;
         }
+        outcome.hints.extend(token.iter().flat_map(|token| token.describe(fleet)));
         Ok(outcome)
-    })
+    });
+    if let (Err(_), Some(token)) = (&edited, token) {
+        // The login is not printed, so the next attempt has to create it again.
+        secret_file::DELETE.run(&token.path, b"")?;
+    }
+    edited
 }
 
 /// Fails with the command that changes the port, if `settings` treat it as a key.
@@ -279,8 +283,6 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
         ));
     }
 
-    hints.extend(secret_hints(before, after));
-
     let pairs = before.targets.iter().zip(&after.targets);
     let new_group =
         pairs.filter(|(old, new)| old.group != new.group).find_map(|(_, new)| new.group.as_ref());
@@ -302,24 +304,14 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
     hints
 }
 
-/// Returns the warnings about secrets and agents in groups that an edit has given rise to.
-fn secret_hints(before: &Fleet, after: &Fleet) -> Vec<String> {
-    let mut after = after.clone();
-    after.derive_targets();
-    if after.agents == before.agents && after.groups == before.groups {
-        // Only the targets that now send something else, or to other agents, are concerned.
-        let mut earlier = before.targets.iter();
-        after.targets.retain(|new| {
-            earlier.next().is_none_or(|old| {
-                old.exchange != new.exchange
-                    || old.probers() != new.probers()
-                    || old.group != new.group
-            })
-        });
-    } else if after.secret_warnings() == before.secret_warnings() {
+/// Returns lines about the agents in groups that an edit leaves out.
+fn exclusion_hints(editor: &FleetEditor<'_>, before: &Fleet, after: &Fleet) -> Vec<String> {
+    if after.groups.iter().all(|group| group.agents.is_empty()) {
         return Vec::new();
     }
-    after.secret_warnings().iter().map(|warning| format!("warning: {warning}")).collect()
+    let mut after = after.clone();
+    after.derive_targets();
+    after.exclusions_since(before, &editor.placements(&after))
 }
 
 fn render(args: &Args, editor: &FleetEditor<'_>, edited: &Edited<SetOutcome>) -> String {

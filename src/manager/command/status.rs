@@ -368,7 +368,7 @@ fn target_details(
     });
 
     targets_table(snapshot, std::slice::from_ref(target), columns)
-        + &probers.map(|probers| format!("\nprobed by {probers}\n")).unwrap_or_default()
+        + &probers.map(|probers| format!("\n{probers}\n")).unwrap_or_default()
         + &describe_resolution(core, target.name)
         + &describe_check(&fleet, target, &snapshot.zone)
         + &url.unwrap_or_default()

@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use crate::base::hint;
 use crate::fleet::Fleet;
 use crate::model::alert::DeliveryMethod;
 use crate::sys::files::{read_password, read_token, read_url};
@@ -36,13 +37,15 @@ pub(super) fn duplicate_warnings(fleet: &Fleet, manager_file: Option<&Path>) -> 
         let Some(file) = &group.token_file else { continue };
         let Ok(token) = read_token(&fleet.base.join(file)) else { continue };
         let name = &group.name;
+        let command = hint::manager(&format!("set group:{name} token_file={name}-new.token"));
+        let remedy = format!("to give {name} a new one, run: {command}");
         if manager_token.as_ref() == Some(&token) {
             warnings.push(format!(
-                "group {name} has the same token as the manager, so it can silence any target: put a new token into {file}"
+                "group {name} has the same token as the manager, so it opens neither page: {remedy}"
             ));
         } else if let Some((first, _)) = seen.iter().find(|(_, other)| *other == token) {
             warnings.push(format!(
-                "groups {first} and {name} have the same token, so both see the page of {first}: give {name} a token of its own"
+                "groups {first} and {name} have the same token, so it opens neither page: {remedy}"
             ));
         }
         seen.push((name, token));

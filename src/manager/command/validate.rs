@@ -152,7 +152,6 @@ pub(super) fn content_warnings(
     warnings.extend(check_warnings.map(|warning| format!("target {warning}")));
     warnings.extend(fleet.misspelt_groups().into_values());
     warnings.extend(fleet.withheld_site_warnings());
-    warnings.extend(fleet.secret_warnings());
     warnings
 }
 

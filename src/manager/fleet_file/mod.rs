@@ -4,6 +4,7 @@
 //! still start if the file has become invalid. It also holds the catalogue.
 
 pub mod pins;
+mod privacy;
 pub mod webhook_format;
 
 use std::cell::RefCell;
@@ -13,7 +14,6 @@ use std::path::{Path, PathBuf, absolute};
 use std::sync::Arc;
 
 use crate::base::error::{Context, Error, Result};
-use crate::base::secret::Secrecy;
 use crate::base::time_zone::Zone;
 use crate::base::units::format_size;
 use crate::base::{hint, memory, text};
@@ -23,10 +23,11 @@ use crate::fleet::{Catalogue, Fleet, KeyRule, WrittenSecrets, parse_fleet};
 use crate::model::Wall;
 use crate::model::maintenance::Maintenance;
 use crate::sys::files::zoneinfo::ZoneLoader;
-use crate::sys::files::{
-    self, Account, FileOperation, KeyFile, KeyHolder, OthersAccess, Owner, StateFile,
-};
+use crate::sys::files::{self, FileOperation, KeyFile, KeyHolder, OthersAccess, Owner, StateFile};
 use crate::sys::terminal;
+use privacy::{OutsideReader, is_public, warn_if_exposed};
+
+pub use privacy::{exposure_warning, manager_of, must_stay_public};
 
 /// Reads the fleet file as its owner. Returns `None` if the file does not exist.
 pub const READ: FileOperation = FileOperation("@read", |path, _| {
@@ -58,11 +59,6 @@ pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
 
 /// The first byte of the input of [`REPLACE`] if the file is to keep its mode.
 const SAME_ACCESS: u8 = u8::MAX;
-
-/// Maximum number of entries that a warning lists by name.
-const LISTED_ENTRIES_MAX: usize = 8;
-/// The path suffix of the directory that holds the installed service's fleet file.
-const SERVICE_CONFIG_DIR: &str = "etc/tcpmon";
 
 /// Maximum size of the catalogue file (the history of changes to the fleet). This is enough for
 /// about four million changes.
@@ -187,8 +183,8 @@ impl Revision {
 ///
 /// # Errors
 ///
-/// Fails if `change` does, or if the fleet is invalid before or after the change. The file is then
-/// left untouched.
+/// Fails if `change` does, if the fleet is invalid before or after the change, or if a new secret
+/// would stay readable by all users. The file is then left untouched.
 pub fn change<T>(
     path: &Path,
     data: Option<&Path>,
@@ -235,10 +231,8 @@ fn revise_file(
         // Compare the text, because an entry that was parsed again lacks its derived fields.
         let mut text = fleet.to_json();
         let text_before = before.to_json();
-        let access = OthersAccess::of(path);
-        let reader = if access.can_read() { OutsideReader::of(path, data) } else { None };
         if text == text_before {
-            warn_if_exposed(path, &WrittenSecrets::of(&before), reader);
+            warn_if_exposed(&before, path, data);
             return Ok(None);
         }
         if let Some(original) = bytes.as_ref().filter(|bytes| **bytes != text_before.as_bytes()) {
@@ -247,11 +241,15 @@ fn revise_file(
         let after = check_edited(&text, path, rule)?;
 
         let secrets = WrittenSecrets::of(&after);
-        let added = secrets.added_since(&WrittenSecrets::of(&before));
-        if let Some(reader) = reader {
-            reader.check_addition(path, added)?;
+        let adds_secret = secrets.has_more_than(&WrittenSecrets::of(&before));
+        let access = OthersAccess::of(path);
+        let was_public = is_public(path);
+        let reader = OutsideReader::of(path, data);
+        if let Some(reader) = reader.filter(|_| adds_secret && was_public) {
+            // The secrets that the file has already must not block every edit, even a revocation.
+            return Err(reader.refusal(path));
         }
-        let needs_privacy = secrets.has_certain() || added > Secrecy::None;
+        let needs_privacy = adds_secret || secrets.has_certain();
         let others = (needs_privacy && reader.is_none()).then_some(OthersAccess::NONE);
         let had_acl = files::has_acl(path);
         if replace(path, bytes.as_deref().unwrap_or_default(), text.as_bytes(), others)? {
@@ -264,10 +262,8 @@ fn revise_file(
             }
             let revision =
                 Revision { before: bytes, after: text, withdrawn: others.and(Some(access)) };
-            if !warn_if_exposed(path, &secrets, reader)
-                && revision.made_private()
-                && io::stderr().is_terminal()
-            {
+            warn_if_exposed(&after, path, data);
+            if was_public && revision.made_private() && io::stderr().is_terminal() {
                 print_notice(&format!("other users can no longer read {}", path.display()));
             }
             return Ok(Some(revision));
@@ -280,109 +276,6 @@ fn replace(path: &Path, expected: &[u8], new: &[u8], others: Option<OthersAccess
     let others = others.map_or(SAME_ACCESS, |access| access.0);
     let input = [&[others][..], &expected.len().to_le_bytes(), expected, new].concat();
     Ok(REPLACE.run(path, &input)?.is_some())
-}
-
-/// A manager that can read its fleet file only as long as all users can.
-#[derive(Clone, Copy)]
-enum OutsideReader {
-    /// The installed service, which may get a new user ID at every start.
-    Service,
-    User(Account),
-}
-
-impl OutsideReader {
-    /// Returns the manager that would be locked out if the file at `path` became private.
-    fn of(path: &Path, data: Option<&Path>) -> Option<OutsideReader> {
-        if base_dir(&absolute_path(path)).ends_with(SERVICE_CONFIG_DIR) {
-            return Some(OutsideReader::Service);
-        }
-        // The manager's user is known even while it is stopped, from this record or its directory.
-        let data = data?;
-        let record = last_path_file(data);
-        let used = READ.run(&record, b"").ok().flatten();
-        if used.is_some_and(|used| !is_same_file(Path::new(&*String::from_utf8_lossy(&used)), path))
-        {
-            return None;
-        }
-        let manager = Account::owning(&record).or_else(|| Account::owning(data))?;
-        let file = Account::owning(path)?;
-        // Root's group is usually what `chown -R USER` has left behind.
-        let shares_group = manager.gid == file.gid && manager.gid != 0;
-        let keeps_access = manager.uid == 0 || manager.uid == file.uid || shares_group;
-        (!keeps_access).then_some(OutsideReader::User(manager))
-    }
-
-    /// Refuses an edit that adds too sensitive a secret to the readable file. Secrets that it has
-    /// already only draw a warning, or they would block every edit, even a revocation.
-    fn check_addition(self, path: &Path, added: Secrecy) -> Result<()> {
-        let (limit, what) = match self {
-            OutsideReader::Service => (Secrecy::Credential, "a password or token"),
-            OutsideReader::User(_) => (Secrecy::Secret, "a secret"),
-        };
-        if added < limit {
-            return Ok(());
-        }
-        Err(Error::new(format!(
-            "{} is readable by all users, so it must not contain {what}: {}",
-            path.display(),
-            self.remedy(path)
-        )))
-    }
-
-    fn remedy(self, path: &Path) -> String {
-        let path = path.display();
-        match self {
-            OutsideReader::Service => "write ${NAME} instead, in single quotes, set NAME in the service's \
-                                       environment (with systemd, in /etc/default/tcpmon-manager, with \
-                                       mode 600), and restart it; a path or body takes ${env:NAME}, and \
-                                       an alert program reads the variable itself".to_string(),
-            OutsideReader::User(Account { uid, gid }) => {
-                let path = hint::quote(&path.to_string());
-                let group = if gid == 0 { "GROUP".to_string() } else { gid.to_string() };
-                format!(
-                    "the manager runs as user {uid}; to make the file private without locking it \
-                     out, run: chgrp {group} {path} && chmod 640 {path}"
-                )
-            }
-        }
-    }
-}
-
-/// Prints a warning if all users can read a file with `secrets`, and returns whether it did.
-fn warn_if_exposed(
-    path: &Path,
-    secrets: &WrittenSecrets<'_>,
-    reader: Option<OutsideReader>,
-) -> bool {
-    let Some(warning) = describe_exposure(path, secrets, reader) else { return false };
-    print_notice(&format!("warning: {warning}"));
-    true
-}
-
-/// Returns a warning if all users can read the file at `path`, and its `fleet` has a secret that is
-/// more than a possible one. `data` is the data directory of the manager that needs to read it.
-pub fn exposure_warning(fleet: &Fleet, path: &Path, data: Option<&Path>) -> Option<String> {
-    let secrets = Some(WrittenSecrets::of(fleet)).filter(WrittenSecrets::has_certain)?;
-    describe_exposure(path, &secrets, OutsideReader::of(path, data))
-}
-
-fn describe_exposure(
-    path: &Path,
-    secrets: &WrittenSecrets<'_>,
-    reader: Option<OutsideReader>,
-) -> Option<String> {
-    if secrets.is_empty() || !OthersAccess::of(path).can_read() {
-        return None;
-    }
-    let shown = path.to_string_lossy();
-    let remedy = match reader {
-        Some(reader) => reader.remedy(path),
-        None => format!("chmod o= {}", hint::quote(&shown)),
-    };
-    let entries = text::format_list(&secrets.entries(), LISTED_ENTRIES_MAX);
-    Some(format!(
-        "{shown} is readable by all users, and may contain a secret in {entries}: {remedy}"
-    ))
 }
 
 /// Prints a line on stderr, but only once, because one command may make several edits.
@@ -676,12 +569,17 @@ mod tests {
 
     #[cfg(unix)]
     #[test]
-    fn a_secret_makes_a_file_private_unless_the_service_needs_it() {
+    fn a_secret_makes_a_file_private_or_is_refused() {
         use std::os::unix::fs::PermissionsExt;
 
         let dir = tempfile::tempdir().unwrap();
-        std::fs::create_dir_all(dir.path().join(SERVICE_CONFIG_DIR)).unwrap();
         let service = "etc/tcpmon/fleet.json";
+        let closed = "closed/etc/tcpmon/fleet.json";
+        for (file, mode) in [(service, 0o755), (closed, 0o750)] {
+            let parent = dir.path().join(base_dir(file.as_ref()));
+            std::fs::create_dir_all(&parent).unwrap();
+            std::fs::set_permissions(&parent, PermissionsExt::from_mode(mode)).unwrap();
+        }
         let plain = r#"{"targets": ["b h:1"]}"#;
         let login = r#"{"targets": ["a https://me:pw@h/"]}"#;
         let login_and_more = r#"{"targets": ["a https://me:pw@h/", "b h:1"]}"#;
@@ -700,7 +598,10 @@ mod tests {
             ("fleet.json", login, login_and_more, Some(0o640)),
             ("fleet.json", login, plain, Some(0o644)),
             (service, "{}", login, None),
-            (service, "{}", webhook, Some(0o644)),
+            (service, "{}", webhook, None),
+            (service, "{}", program, None),
+            (service, "{}", &token, None),
+            (closed, "{}", login, Some(0o644)),
             (service, login, login_and_more, Some(0o644)),
         ] {
             let path = dir.path().join(file);

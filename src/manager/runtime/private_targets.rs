@@ -53,9 +53,10 @@ impl Core {
     pub(super) fn assign_targets(&self, fleet: &mut Fleet) {
         let current = self.fleet();
         let mut places = lock(&self.places);
-        places.placements.hold_back_newcomers(&current, fleet, &|target, agent| {
-            self.board().sighting(target, agent, None)
-        });
+        let sighting =
+            |target: &FleetTarget, agent: &Name| self.board().sighting(target, agent, None);
+        places.placements.hold_back_newcomers(&current, fleet, &sighting);
+        places.is_unsaved |= places.placements.keep_found(&current, fleet, &sighting);
         places.is_unsaved |= places.placements.adopt(fleet);
         places.is_unsaved |= places.placements.locate(fleet, pins::lans().as_deref(), &|_| None);
         places.is_unsaved |= places.placements.locate_host(fleet, &|_| None);
@@ -205,7 +206,7 @@ impl Core {
         lock(&self.places).is_retrying = false;
     }
 
-    /// Returns who probes `target` and why, as a phrase that completes "probed by".
+    /// Returns who probes `target` and why.
     pub fn describe_probers(&self, target: &FleetTarget) -> String {
         self.fleet().describe_probers(target, &lock(&self.places).placements)
     }

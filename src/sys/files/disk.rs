@@ -71,11 +71,12 @@ pub enum FileMode {
 pub fn create_new(path: &Path, old: &Path, mode: FileMode) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.write(true).create_new(true);
-    if !matches!(mode, FileMode::Preserve) {
+    let previous = fs::symlink_metadata(old).ok().filter(fs::Metadata::is_file);
+    // A user who opened the file while it was empty could still read it later.
+    if previous.is_some() || !matches!(mode, FileMode::Preserve) {
         owner_only(&mut options);
     }
     let file = options.open(path)?;
-    let previous = fs::symlink_metadata(old).ok().filter(fs::Metadata::is_file);
     if let Some(previous) = previous.filter(|_| !matches!(mode, FileMode::Owner)) {
         let permissions = inherited_permissions(&previous, mode);
         #[cfg(unix)]

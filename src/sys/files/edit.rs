@@ -39,6 +39,11 @@ impl OthersAccess {
     pub fn can_read(self) -> bool {
         self.0 & 0o4 != 0
     }
+
+    /// Returns whether they can reach the files in a directory.
+    pub fn can_enter(self) -> bool {
+        self.0 & 0o1 != 0
+    }
 }
 
 /// The user and group that a file belongs to.
@@ -59,6 +64,15 @@ impl Account {
             }
             _ => None,
         }
+    }
+
+    /// Makes this account the owner of a file. Does nothing on systems without such IDs.
+    pub fn take(self, path: &Path) -> Result<()> {
+        #[cfg(unix)]
+        let outcome = std::os::unix::fs::lchown(path, Some(self.uid), Some(self.gid));
+        #[cfg(not(unix))]
+        let outcome = io::Result::Ok(());
+        outcome.context(|| format!("give {} to user {}", path.display(), self.uid))
     }
 }
 

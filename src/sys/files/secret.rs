@@ -6,7 +6,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use super::{exists, sync_parent, write_new};
+use super::{Account, exists, sync_parent, write_new};
 use crate::base::error::{Context, Error, ErrorKind, Result};
 use crate::base::units::format_size;
 use crate::model::Name;
@@ -106,28 +106,33 @@ pub fn read_private(path: &Path, kind: &str, max: usize) -> Result<Vec<u8>> {
     Ok(bytes)
 }
 
+/// Returns the data directory of this process and its owner, if it is a service.
+fn service_home() -> Option<(String, u32)> {
+    let dir = std::env::var("STATE_DIRECTORY").ok()?;
+    let owner = Account::owning(dir.as_ref())?;
+    Some((dir, owner.uid))
+}
+
 /// Returns all the steps that make `path` both private and readable by this process.
 fn access_remedy(path: &Path) -> String {
     let shown = path.display();
-    match std::env::var("STATE_DIRECTORY") {
-        Ok(dir) if path.starts_with(&dir) => {
-            format!("as root, run chown $(stat -Lc %u {dir}) {shown} && chmod 600 {shown}")
+    match service_home() {
+        Some((dir, uid)) if path.starts_with(&dir) => {
+            format!("as root, run chown {uid} {shown} && chmod 600 {shown}")
         }
-        Ok(_) => format!("use a copy instead; as root, run {}", install_command(path, path)),
-        Err(_) => format!("chmod 600 {shown} (its owner must be the user who runs tcpmon)"),
+        Some(_) => format!("use a copy instead; as root, run {}", install_command(path, path)),
+        None => format!("chmod 600 {shown} (its owner must be the user who runs tcpmon)"),
     }
 }
 
 /// Returns the shell command that copies `source` to a private file with the file name of `name`.
-///
-/// A systemd service may get a new user ID at every start, and only the files in its state
-/// directory follow that change, so its copy goes there.
+/// A service's copy goes into its data directory, which its sandbox doesn't hide.
 pub(super) fn install_command(source: &Path, name: &Path) -> String {
     let source = source.display();
     let name = name.file_name().unwrap_or_default().to_string_lossy();
-    match std::env::var("STATE_DIRECTORY") {
-        Ok(dir) => format!("install -m 600 -o $(stat -Lc %u {dir}) {source} {dir}/{name}"),
-        Err(_) => format!("install -m 600 {source} {name}"),
+    match service_home() {
+        Some((dir, uid)) => format!("install -m 600 -o {uid} {source} {dir}/{name}"),
+        None => format!("install -m 600 {source} {name}"),
     }
 }
 

@@ -222,11 +222,11 @@ impl AddOutcome {
             let placements = &mut placements.clone();
             placements.locate_host(&fleet, &|_| None);
             fleet.assign(Some(placements));
-            if !is_obvious {
-                self.warnings = fleet.describe_all(fleet.targets.iter(), placements);
-            }
-            let exposed = fleet.exposure_warnings(&fleet.targets, None);
-            self.warnings.extend(exposed.iter().map(|warning| format!("warning: {warning}")));
+            self.warnings = if is_obvious {
+                fleet.exclusions_since(&Fleet::default(), placements)
+            } else {
+                fleet.describe_all(fleet.targets.iter(), placements)
+            };
             self.site_hints = site_hints(&fleet, placements, self.is_dry_run);
         }
         // `--set` may have chosen other agents.
@@ -236,9 +236,6 @@ impl AddOutcome {
             let names = format_list(&local, LISTED_NAMES_MAX);
             let command = hint::manager("set NAME group=GROUP agents=");
             self.warnings.push(format!("added with agents=local, because their site is no group: {names}; to move one to another site, run: {command}"));
-        }
-        if added.iter().any(FleetTarget::has_literal_credentials) {
-            self.warnings.push("the password is stored in the file; to keep it out, write ${NAME} in its place, in single quotes".to_string());
         }
         self.warnings.extend(added.iter().find_map(|it| it.check_warnings().pop()));
     }
@@ -448,7 +445,8 @@ fn site_hints(fleet: &Fleet, placements: &Placements, is_dry_run: bool) -> Vec<S
     let sites: Vec<&str> = sites.map(|group| group.name.as_str()).collect();
     if let ([first, rest @ ..], [site, others @ ..]) = (&unplaced[..], &sites[..]) {
         let name = if rest.is_empty() { first.name.as_str() } else { "NAME" };
-        if fleet.agents.iter().any(FleetAgent::is_built_in) {
+        let has_choice = first.assigned_agents().is_none_or(|agents| agents.len() > 1);
+        if has_choice && fleet.agents.iter().any(FleetAgent::is_built_in) {
             let command = hint::manager(&format!("set {name} agents=local"));
             let how = if is_dry_run {
                 "use --set agents=local".into()

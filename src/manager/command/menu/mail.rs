@@ -1,6 +1,6 @@
 //! The menu's `alert` command for e-mail.
 //!
-//! Other users can often read the fleet file, so a typed password is saved in a private file.
+//! A fleet file may have to stay readable by other users, so a typed password is saved in a private file.
 
 use crate::base::error::{Error, Result};
 use crate::base::secret::{Credentials, Secret, Template, split_login, split_user_info};

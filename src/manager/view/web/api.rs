@@ -115,6 +115,8 @@ pub fn handle_write(web: &Web, request: &Request) -> Result {
         return Err(method_not_allowed());
     }
     web.access.authorize_write(request)?;
+    // This refuses the manager's token if a group has it too.
+    web.group_of(request)?;
 
     let origin = request.from.map(|from| format!("by HTTP from {from}")).unwrap_or_default();
     let outcome = if request.method == Method::Post {

@@ -174,26 +174,38 @@ impl Web {
     /// Determines a request's access level. A client sends a group's token in the same way as the
     /// manager's token, but gets access only to that group.
     fn grant(&self, request: &Request) -> Result<Grant> {
+        match self.group_of(request)? {
+            // Ignore the group's token if a page on another website made the request. That page
+            // could embed the response or measure its timing.
+            Some(group) if !request.is_cross_site_embed() => Ok(Grant::Group(group)),
+            _ => self.access.grant(request),
+        }
+    }
+
+    /// Returns the group whose token `request` presents.
+    ///
+    /// # Errors
+    ///
+    /// Fails if that token is also another group's or the manager's, because it could be anybody's.
+    fn group_of(&self, request: &Request) -> Result<Option<Name>> {
+        if request.header("authorization").is_none() {
+            return Ok(None);
+        }
         let fleet = self.core.fleet();
-        if request.header("authorization").is_some() {
-            for group in &fleet.groups {
-                let Some(file) = &group.token_file else { continue };
-                let file = fleet.base.join(file);
-                if let Err(error) = read_token(&file) {
-                    self.core.report_failure(error.to_string());
-                    continue;
+        let mut found = None;
+        for group in &fleet.groups {
+            let Some(file) = &group.token_file else { continue };
+            let file = fleet.base.join(file);
+            if let Err(error) = read_token(&file) {
+                self.core.report_failure(error.to_string());
+            } else if access::presents_token(request, &file) {
+                if found.is_some() || self.access.has_token(request) {
+                    return Err(access::login_required());
                 }
-                if access::presents_token(request, &file) {
-                    // Ignore the group's token if a page on another website made the request. That
-                    // page could embed the response or measure its timing.
-                    if request.is_cross_site_embed() {
-                        break;
-                    }
-                    return Ok(Grant::Group(group.name.clone()));
-                }
+                found = Some(group.name.clone());
             }
         }
-        self.access.grant(request)
+        Ok(found)
     }
 
     /// Returns a snapshot of the data that is visible at the access level `grant`. A cached

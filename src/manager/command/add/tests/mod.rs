@@ -182,7 +182,8 @@ fn sites_may_have_devices_with_one_name_and_address() {
     let text = r#"{"agents":[{"name":"pi","dials_in":true}],"groups":[{"name":"c3","agents":["pi"]},{"name":"c7","agents":["pi"]}]}"#;
     let mut fleet = crate::fleet::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
     let by_group = "probed by pi, because its group";
-    let everywhere = "\nc8-nas: probed by pi, because it is not limited to certain agents\n\
+    let without_site = "\nc8-nas: probed by local, because a group's private address isn't tried by the \
+         agents of other groups (pi); if pi should probe it, run: tcpmon-manager set c8-nas agents=pi\n\
          to probe only from c3, use --group c3 (other sites: c7), or run: tcpmon-manager set c8-nas group=c3\n\
          if c8 is a site of its own, give it an agent now: tcpmon-manager invite NAME --group c8";
     let new = |name: &str, group: &str| {
@@ -193,7 +194,7 @@ fn sites_may_have_devices_with_one_name_and_address() {
         ("c7", true, format!("{}\nc7-nas: {by_group} c7 says so", new("c7-nas", "c7"))),
         ("c7", true, "0 added, 1 already present".to_string()),
         ("c7", false, "0 added, 1 already present".to_string()),
-        ("c8", false, new("c8-nas", "c8") + everywhere),
+        ("c8", false, new("c8-nas", "c8") + without_site),
     ] {
         let mut rows = parse_service_list("nas 192.168.1.10:445");
         (rows[0].group, rows[0].is_named) = (group.parse().ok(), is_named);
