@@ -175,7 +175,8 @@ install: ## installs programs, manuals, completions and units: PREFIX= DESTDIR=
 	(umask 022 && mkdir -p $(TO)/bin) 2>/dev/null && test -w $(TO)/bin || { echo "install: can't write to $(TO)/bin: run sudo make install"; exit 1; }
 	install -d $(TO)/bin $(TO)/share/man/man1 $(TO)/share/man/man5 $(TO)/share/doc/tcpmon/examples \
 	    $(TO)/share/bash-completion/completions $(TO)/share/zsh/site-functions $(TO)/share/fish/vendor_completions.d \
-	    $(DESTDIR)$(UNITDIR) $(DESTDIR)$(SYSCONFDIR)/tcpmon
+	    $(DESTDIR)$(UNITDIR) $(if $(UNITDIR),$(TO)/lib/sysusers.d)
+	test -d $(DESTDIR)$(SYSCONFDIR)/tcpmon || install -d $(DESTDIR)$(SYSCONFDIR)/tcpmon
 	umask 022 && sh docs/packaging/man.sh $(TO)/share/man
 	install -m 644 docs/packaging/completion.zsh $(TO)/share/zsh/site-functions/_tcpmon
 	for p in $(PROGRAMS); do \
@@ -184,13 +185,14 @@ install: ## installs programs, manuals, completions and units: PREFIX= DESTDIR=
 	    install -m 644 docs/packaging/completion.fish $(TO)/share/fish/vendor_completions.d/tcpmon-$$p.fish || exit 1; done
 	umask 022 && for p in agent manager; do [ -z '$(UNITDIR)' ] || sed 's#@BINDIR@#$(PREFIX)/bin#; s#@SYSCONFDIR@#$(SYSCONFDIR)#' \
 	    docs/packaging/tcpmon-$$p.service >$(DESTDIR)$(UNITDIR)/tcpmon-$$p.service; done
+	[ -z '$(UNITDIR)' ] || install -m 644 docs/packaging/sysusers.conf $(TO)/lib/sysusers.d/tcpmon.conf
 	for script in $(OPENRC_SCRIPTS); do install -d /etc/conf.d && \
 	    sed 's#/usr/local/bin#$(PREFIX)/bin#; s#/etc/tcpmon#$(SYSCONFDIR)/tcpmon#' docs/packaging/openrc >$$script && chmod 755 $$script || exit 1; done
 	install -m 644 docs/CHANGELOG.md $(TO)/share/doc/tcpmon
 	install -m 644 docs/packaging/fleet.json docs/packaging/openrc docs/packaging/launchd.plist docs/packaging/rc.d \
 	    docs/integrations/alerts.yml docs/integrations/prometheus.yml docs/integrations/grafana.json $(TO)/share/doc/tcpmon/examples
 	install -m 755 docs/packaging/procd $(TO)/share/doc/tcpmon/examples
-	test -e $(DESTDIR)$(SYSCONFDIR)/tcpmon/fleet.json || install -m 644 docs/packaging/fleet.json $(DESTDIR)$(SYSCONFDIR)/tcpmon/fleet.json
+	test -e $(DESTDIR)$(SYSCONFDIR)/tcpmon/fleet.json || install -m 640 docs/packaging/fleet.json $(DESTDIR)$(SYSCONFDIR)/tcpmon/fleet.json
 	$(SERVICES) installed $(TO)/bin
 
 uninstall: ## stops the services and removes the installed files; keeps data and configuration
@@ -198,7 +200,7 @@ uninstall: ## stops the services and removes the installed files; keeps data and
 	rm -f $(TO)/bin/tcpmon-server $(TO)/bin/tcpmon-agent $(TO)/bin/tcpmon-manager
 	rm -f $(TO)/share/man/man1/tcpmon-*.1 $(TO)/share/man/man5/tcpmon-fleet.5
 	rm -f $(TO)/share/bash-completion/completions/tcpmon-* $(TO)/share/zsh/site-functions/_tcpmon $(TO)/share/fish/vendor_completions.d/tcpmon-*
-	rm -f $(DESTDIR)$(UNITDIR)/tcpmon-agent.service $(DESTDIR)$(UNITDIR)/tcpmon-manager.service
+	rm -f $(DESTDIR)$(UNITDIR)/tcpmon-agent.service $(DESTDIR)$(UNITDIR)/tcpmon-manager.service $(TO)/lib/sysusers.d/tcpmon.conf
 	rm -rf $(TO)/share/doc/tcpmon
 	$(SERVICES) reload
 	echo "removed tcpmon from $(TO)"

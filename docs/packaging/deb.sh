@@ -52,6 +52,10 @@ echo /etc/tcpmon/fleet.json >"$dir/DEBIAN/conffiles"
 cat >"$dir/DEBIAN/postinst" <<'END'
 #!/bin/sh
 set -e
+if [ "$1" = configure ] && command -v systemd-sysusers >/dev/null; then
+    # A running service of release 0.12.0 or earlier has a dynamic user of the same name, which must not count.
+    SYSTEMD_NSS_DYNAMIC_BYPASS=1 systemd-sysusers tcpmon.conf
+fi
 if [ "$1" = configure ] && [ -d /run/systemd/system ]; then
     systemctl daemon-reload
     # Restart running services, but don't start stopped ones.
@@ -79,7 +83,7 @@ cat >"$dir/DEBIAN/postrm" <<'END'
 set -e
 if [ "$1" = purge ]; then
     for name in tcpmon-agent tcpmon-manager; do
-        # The second is a link to the first once the service has run. A mount point is only emptied.
+        # Release 0.12.0 and earlier kept the data in the first. A mount point is only emptied.
         rm -rf /var/lib/private/$name /var/lib/$name || true
         # The options may name a token among the data.
         rm -f /etc/default/$name

@@ -24,6 +24,8 @@ esac
 if [ -d /run/systemd/system ]; then
     units=/usr/local/lib/systemd/system options=/etc/default
     add_service() {
+        # A running service of release 0.12.0 or earlier has a dynamic user of the same name, which must not count.
+        grep " $name " lib/sysusers.d/tcpmon.conf | SYSTEMD_NSS_DYNAMIC_BYPASS=1 systemd-sysusers -
         install -D -m 644 "lib/systemd/system/$name.service" "$units/$name.service"
         systemctl daemon-reload
     }
@@ -58,7 +60,7 @@ if [ "$1" = remove ]; then
         removed=yes
     done
     [ -n "$removed" ] || fail "there is nothing to remove in $bin"
-    for kept in /var/lib/tcpmon-* /var/lib/private/tcpmon-* /etc/tcpmon "$options"/tcpmon-*; do
+    for kept in /var/lib/tcpmon-* /etc/tcpmon "$options"/tcpmon-*; do
         [ ! -e "$kept" ] || echo "kept $kept"
     done
     echo "To delete the results and keys too, use rm -r on what was kept. This script's directory can go as well."
@@ -89,7 +91,7 @@ if [ -e /etc/tcpmon/fleet.json ]; then
     # In any other zone, `up` would write that zone into a file that still equals the example.
     export TZ=UTC
 elif [ "$1" = manager ]; then
-    install -D -m 644 share/doc/tcpmon/examples/fleet.json /etc/tcpmon/fleet.json
+    install -D -m 640 share/doc/tcpmon/examples/fleet.json /etc/tcpmon/fleet.json
 fi
 add_service
 echo "installed $version"

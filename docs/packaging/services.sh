@@ -1,6 +1,6 @@
 #!/bin/sh
 # Looks after this machine's services for `make install` and `make uninstall`:
-#   sh docs/packaging/services.sh installed BINDIR             loads the new units, and prints what to run next
+#   sh docs/packaging/services.sh installed BINDIR             adds the users, loads the units, and prints what to run next
 #   sh docs/packaging/services.sh remove BINDIR SYSCONFDIR     stops them for good, and prints what remains
 #   sh docs/packaging/services.sh reload                       makes systemd forget units that were removed
 # A service that runs a program from another directory than BINDIR is left alone.
@@ -29,6 +29,13 @@ else
     programs_of() { :; }
     reload() { :; }
 fi
+
+# A running service of release 0.12.0 or earlier has a dynamic user of the same name, which must not count.
+add_users() {
+    if [ "$(id -u)" = 0 ] && command -v systemd-sysusers >/dev/null; then
+        SYSTEMD_NSS_DYNAMIC_BYPASS=1 systemd-sysusers - <"$(dirname "$0")/sysusers.conf"
+    fi
+}
 
 # is_ours NAME: whether that service runs the program in $bin.
 is_ours() {
@@ -70,6 +77,7 @@ print_remains() {
 
 case $action in
 installed)
+    add_users
     reload
     echo "installed tcpmon-manager, tcpmon-agent and tcpmon-server in $bin"
     # `up` can't set up a service for the programs in a user's own directory.

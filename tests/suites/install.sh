@@ -1,8 +1,11 @@
 #!/bin/sh
 # Installs tcpmon in every way and follows the guide, under systemd and OpenRC, in containers
 # Needs: root mounts debootstrap systemd-container
-# The containers run Debian 12 and 13, which take a minute each to download. DEBIAN=DIR keeps them for the next time.
+# The containers run Debian 12 and 13, which take a minute each to download. DEBIAN=DIR keeps them for the next time,
+# and RELEASES=trixie selects one.
 # BINS=DIR tests those programs instead of building the package's and the archive's.
+# PREVIOUS=DIR is a checkout of release 0.12.0 with programs in target/release, from which the services are upgraded.
+# ARGS=NAME... runs only these of the scenarios readme, life-cycle, by-hand, archive and upgrade.
 set -eu
 
 cd "$(dirname "$0")/../.."
@@ -30,6 +33,20 @@ cp "$package" "$test/tcpmon.deb"
 # This is the source tree as `make build` leaves it.
 cp -r Makefile Cargo.toml README.md docs "$test/source"
 cp -r "$test/archive/bin" "$test/source/target/release"
+
+# This is the last release whose services had dynamic users.
+previous=${PREVIOUS-} previous_bins=${PREVIOUS-}/target/release
+if [ -z "$previous" ]; then
+    commit=$(sh tests/release.sh 0.12.0)
+    previous=$PWD/target/previous/$commit previous_bins=$PWD/target/previous/$commit/target/debug
+    mkdir -p "$previous"
+    git archive "$commit" | tar -x -C "$previous"
+    (cd "$previous" && CARGO_PROFILE_DEV_DEBUG=0 cargo build --quiet --bins --target-dir target)
+fi
+mkdir -p "$test/previous/target/release"
+cp -r "$previous/Makefile" "$previous/Cargo.toml" "$previous/docs" "$test/previous"
+cp "$previous_bins"/tcpmon-agent "$previous_bins"/tcpmon-manager "$previous_bins"/tcpmon-server "$test/previous/target/release"
+cp "$(DPKG_DEB_COMPRESSOR_LEVEL=0 sh "$previous/docs/packaging/deb.sh" "$(dpkg --print-architecture)" "$previous_bins" "$dir/old")" "$test/previous.deb"
 
 cat >"$dir/check.service" <<'END'
 [Unit]
@@ -70,27 +87,38 @@ empty_machine() {
     ln -sf ../check.service "$dir/machine/etc/systemd/system/multi-user.target.wants/check.service"
 }
 
-for release in bookworm trixie; do
-    root=${DEBIAN:-$dir}/$release
-    [ -e "$root/usr/bin/make" ] || {
-        rm -rf "$root"
-        debootstrap --variant=minbase --include=systemd,dbus,openrc,iputils-ping,busybox,make,sudo,tzdata $release "$root" >"$dir/log" 2>&1
-    } || { tail "$dir/log"; exit 1; }
-    for init in systemd OpenRC; do
-        empty_machine
+# scenario NAME: runs it on an empty machine with $init.
+scenario() {
+    empty_machine
+    case $1/$init in
+    readme/*)
         boot readme
         boot guide
         empty_machine
         boot restore
-        empty_machine
-        boot life-cycle
-        empty_machine
-        if [ $init = systemd ]; then
-            boot by-hand
+        ;;
+    by-hand/OpenRC) ;;
+    archive/systemd) boot package archive ;;
+    upgrade/*)
+        for method in source archive package; do
+            [ $method/$init != package/OpenRC ] || continue
+            echo $method >"$test/method"
             empty_machine
-            boot package archive
-        else
-            boot archive
-        fi
+            boot upgrade
+        done
+        ;;
+    *) boot "$1" ;;
+    esac
+}
+
+[ $# -gt 0 ] || set -- readme life-cycle by-hand archive upgrade
+for release in ${RELEASES:-bookworm trixie}; do
+    root=${DEBIAN:-$dir}/$release
+    [ -e "$root/usr/share/doc/libnss-systemd" ] || {
+        rm -rf "$root"
+        debootstrap --variant=minbase --include=systemd,libnss-systemd,dbus,openrc,iputils-ping,busybox,make,sudo,tzdata $release "$root" >"$dir/log" 2>&1
+    } || { tail "$dir/log"; exit 1; }
+    for init in systemd OpenRC; do
+        for name; do scenario "$name"; done
     done
 done

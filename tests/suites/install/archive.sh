@@ -31,7 +31,7 @@ check "whoever uses the manager, its data stays the service's" is_services
 check "it still reads its fleet" within is_up 1/1 1
 # Share the page by hand.
 token=/var/lib/tcpmon-manager/page.token
-install -m 600 -o "$(stat -Lc %u /var/lib/tcpmon-manager)" /proc/sys/kernel/random/uuid $token
+install -m 600 -o tcpmon-manager /proc/sys/kernel/random/uuid $token
 mkdir -p /etc/conf.d
 echo "TCPMON_MANAGER_ARGS='--listen 0.0.0.0:65434 --http 0.0.0.0:65430 --http-token-file $token'" | tee /etc/default/tcpmon-manager >/etc/conf.d/tcpmon-manager
 check "the manager starts with a token in its data directory" ./install.sh manager
@@ -79,7 +79,6 @@ moves() {
     tar -chzf /tmp/manager.tar.gz -C / etc/tcpmon var/lib/tcpmon-manager
     ./install.sh remove
     rm -r /etc/tcpmon /var/lib/tcpmon-manager
-    rm -rf /var/lib/private/tcpmon-manager
     tar -xzf /tmp/manager.tar.gz -C /
     ./install.sh manager && ./install.sh agent && within is_up 2/2 1
 }

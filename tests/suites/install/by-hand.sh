@@ -25,7 +25,7 @@ check "nor does the agent's" changes_nothing prints "connected" tcpmon-agent up
 check "a new target is added beside the others" sh -c 'tcpmon-manager up nas=192.168.1.7:445 && tcpmon-manager status ssh --check'
 
 systemctl disable --now tcpmon-agent tcpmon-manager
-rm -r /etc/tcpmon /etc/default/tcpmon-* /var/lib/tcpmon-* /var/lib/private/tcpmon-*
+rm -r /etc/tcpmon /etc/default/tcpmon-* /var/lib/tcpmon-*
 as_user "sudo make install" >&2
 printf '\n\n\n' >/tmp/answers
 check "Enter skips each question" prints "URL for alerts" in_terminal "sudo tcpmon-manager up" </tmp/answers

@@ -17,7 +17,7 @@ says() {
     echo "$said"
     case $said in *"$words"*) ;; *) return 1 ;; esac
 }
-stranger() { HOME=/home/stranger setpriv --reuid 61002 --clear-groups "$@"; }
+stranger() { HOME=/home/stranger setpriv --reuid 61002 --regid 61002 --clear-groups "$@"; }
 is_pinged() { tcpmon-manager status | grep "^pinged.* up .* $1"; }
 # The state of a silenced target is in parentheses.
 is_up() { [ "$(tcpmon-manager status | grep -c "[ (]up[ )].* $1")" = "$2" ]; }

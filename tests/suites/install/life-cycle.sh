@@ -9,7 +9,7 @@ has_results() { tcpmon-manager export | grep -q "\"target\":\"$1\",\"ok\":true";
 # new_manager: sets the manager up from nothing.
 new_manager() {
     service stop tcpmon-manager
-    rm -rf /var/lib/tcpmon-manager /var/lib/private/tcpmon-manager
+    rm -rf /var/lib/tcpmon-manager
     cp /opt/test/source/docs/packaging/fleet.json /etc/tcpmon
     tcpmon-manager up router=192.168.1.1
 } >&2

@@ -3,7 +3,7 @@
 . /opt/test/common.sh
 main() { systemctl show "$1" -p MainPID --value; }
 is_restarted() { [ "$(systemctl show "$1" -p NRestarts --value)" = 1 ] && systemctl is-active "$1"; }
-is_dynamic_user() { ! getent -s files passwd "$(stat -c %u "/proc/$(main "$1")")"; }
+has_own_user() { [ "$(stat -c %U "/proc/$(main "$1")")" = "$1" ]; }
 
 check "the package installs" dpkg -i /opt/test/tcpmon.deb
 check "it starts nothing" not systemctl is-active tcpmon-agent tcpmon-manager
@@ -11,6 +11,9 @@ check "zsh finds its completions" test -e /usr/share/zsh/vendor-completions/_tcp
 cd /
 check "before the service first starts, root adds targets to its file" tcpmon-manager add first=127.0.0.1:65433
 check "they are there" grep -q first /etc/tcpmon/fleet.json
+check "a password is accepted already" tcpmon-manager add wiki=http://me:s3cret-early@127.0.0.1:65433/
+check "other users can't read it" not stranger cat /etc/tcpmon/fleet.json
+tcpmon-manager set group:early token_file=early.token >&2
 cd /etc/tcpmon
 (umask 077 && cat /proc/sys/kernel/random/uuid >page.token)
 tcpmon-manager keygen >&2 && tcpmon-manager keygen --agent vm >&2 && install -m 600 vm.key agent.key && rm vm.key
@@ -32,6 +35,7 @@ tcpmon-server --quiet --listen 127.0.0.1:65433 >&2 &
 server=$!
 systemctl daemon-reload
 check "both units start" systemctl enable --now tcpmon-agent tcpmon-manager
+check "the service can read a token from before its first start" setpriv --reuid tcpmon-manager --regid tcpmon-manager --clear-groups test -r early.token
 check "targets are up, by address and by name" within is_up 1/1 2
 tcpmon-manager add pinged=127.0.0.1 >&2
 check "ping works under the agent's unit" within is_pinged 1/1
@@ -40,7 +44,7 @@ check "root validates a file whose keys systemd has" tcpmon-manager validate fle
 check "who forgets sudo is told" says "sudo tcpmon-manager status" stranger tcpmon-manager status
 check "also by add" says "sudo tcpmon-manager add a=h:1" stranger sh -c 'cd / && tcpmon-manager add a=h:1'
 for unit in tcpmon-agent tcpmon-manager; do
-    check "$unit runs as a dynamic user" is_dynamic_user $unit
+    check "$unit runs as its own user" has_own_user $unit
     kill -9 "$(main $unit)"
     check "$unit restarts after it is killed" within is_restarted $unit
 done
@@ -67,7 +71,7 @@ check "the package is installed again" dpkg -i /opt/test/tcpmon.deb
 check "the manager is enabled and runs again" sh -c 'systemctl is-enabled tcpmon-manager && tcpmon-manager status --check'
 check "the agent stays disabled" not is_enabled tcpmon-agent
 check "the package is purged" dpkg --purge tcpmon
-check "its data is deleted" [ -z "$(ls /var/lib/private)" ]
+check "its data is deleted" [ ! -e /var/lib/tcpmon-agent -a ! -e /var/lib/tcpmon-manager ]
 check "so are its options" not ls /etc/default/tcpmon-agent
 dpkg -i /opt/test/tcpmon.deb >&2
 check "after a purge, it starts nothing" not systemctl is-active tcpmon-agent tcpmon-manager

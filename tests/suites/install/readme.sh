@@ -48,8 +48,9 @@ check "it can become a mail receiver" tcpmon-manager set alert:ntfy-2 webhook= s
 tcpmon-manager remove alert:ntfy-2 >&2
 check "in a terminal, add shows the first result" fits "home-assistant: failed" "sudo tcpmon-manager add home-assistant=192.168.1.7:8123" </dev/null
 check "the report fits the terminal" fits home-assistant "sudo tcpmon-manager report" </dev/null
-tcpmon-manager set home-assistant 'address=http://192.168.1.7:8123/?id=1' >&2
-check "up warns once about a possible secret" [ "$(as_user "$up" 2>&1 | grep -c 'may contain a secret')" = 1 ]
+check "a token can be in the fleet file" tcpmon-manager set home-assistant 'address=http://192.168.1.7:8123/?token=s3cret-query'
+check "other users can't read it" keeps_secrets
+check "up has no warning about it" not prints secret as_user "$up"
 tcpmon-manager remove home-assistant >&2
 tcpmon-manager set --fleet page.url=http://192.168.1.4:65430 >&2
 correction=$(as_user "sudo tcpmon-manager up --share" | sed -n 's/.*out of date: //p')
