@@ -94,6 +94,8 @@ pub struct Fleet {
     /// that applied at the time. It is empty until the fleet is loaded together with a data
     /// directory.
     pub(crate) catalogue: Arc<Catalogue>,
+    /// Whether the catalogue's current targets are still those of another fleet file.
+    pub(crate) is_other_file: bool,
 }
 
 impl Default for Fleet {
@@ -113,6 +115,7 @@ impl Default for Fleet {
             page: PageSettings::default(),
             base: PathBuf::new(),
             catalogue: Arc::default(),
+            is_other_file: false,
         }
     }
 }

@@ -10,6 +10,9 @@
 //!    assigned agent. No other target with that address and agent was added or removed.
 //! 4. The known target was removed earlier, and had the same name, address, group and first
 //!    assigned agent.
+//!
+//! Switching to another fleet file is no edit: rule 2 then needs the same address too, and rule 3
+//! doesn't apply.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -65,11 +68,16 @@ impl Catalogue {
         self.follow_declarations(fleet, &declared_renames, &fleet_names, &mut identities);
 
         for (index, target) in fleet.targets.iter().enumerate() {
-            if let Some(known) = self.listed(&target.name) {
+            let claims_name = declared_renames.get(&index) == Some(&&target.name);
+            let known =
+                if claims_name { self.listed(&target.name) } else { self.namesake(fleet, target) };
+            if let Some(known) = known {
                 identities.assign(index, known);
             }
         }
-        self.detect_renames(fleet, &declared_renames, &mut identities);
+        if !fleet.is_other_file {
+            self.detect_renames(fleet, &declared_renames, &mut identities);
+        }
         for (index, target) in fleet.targets.iter().enumerate() {
             if identities.known[index].is_some() {
                 continue;
@@ -84,6 +92,12 @@ impl Catalogue {
         let Identities { taken, merges, .. } = &mut identities;
         merges.retain(|(earlier, into)| !taken.contains(earlier) && taken.contains(into));
         identities
+    }
+
+    /// Returns the listed target with the name of `target`, unless that is another file's device.
+    fn namesake(&self, fleet: &Fleet, target: &FleetTarget) -> Option<&CatalogueTarget> {
+        let known = self.listed(&target.name)?;
+        (!fleet.is_other_file || known.latest().state.address == target.address).then_some(known)
     }
 
     /// Returns the renames that this edit of the fleet declares, as a map from target index to
@@ -105,15 +119,15 @@ impl Catalogue {
         let mut declared = BTreeMap::new();
         for (index, target) in fleet.targets.iter().enumerate() {
             let Some(was) = &target.was else { continue };
-            let namesake = self.listed(&target.name).or_else(|| self.readded(target));
+            let namesake = self.namesake(fleet, target).or_else(|| self.readded(target));
             let is_repeated =
                 stale_declarations.contains(was) || namesake.and_then(declared_name) == Some(was);
             // A target's `was` key gives its previous name. If two targets swap names and later
             // swap back, the `was` keys look the same after both swaps. Detect the second swap by
             // comparing the targets' addresses and checks instead.
-            let is_swapped_back =
-                self.listed(was).is_some_and(|existing| self.is_same_service(existing, target))
-                    && namesake.is_some_and(|existing| !self.is_same_service(existing, target));
+            let is_swapped_back = !fleet.is_other_file
+                && self.listed(was).is_some_and(|existing| self.is_same_service(existing, target))
+                && namesake.is_some_and(|existing| !self.is_same_service(existing, target));
             if !is_repeated || is_swapped_back {
                 declared.insert(index, was);
             }

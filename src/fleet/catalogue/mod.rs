@@ -118,6 +118,7 @@ impl Fleet {
     /// Records the current configuration in the catalogue, effective from `now`.
     pub(crate) fn update_catalogue(&mut self, now: Wall) {
         self.catalogue = self.catalogue.updated(self, now);
+        self.is_other_file = false;
     }
 }
 

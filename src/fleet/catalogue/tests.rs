@@ -90,11 +90,14 @@ fn targets_with_the_same_traits_keep_their_own_fields_when_loaded() {
     assert_eq!((loaded.to_text(), damaged), (valid, 1));
 }
 
+/// Loads `fleets` in turn. One that starts with `>` is in another file than the one before it.
 pub(super) fn catalogue(fleets: &[&str]) -> Arc<Catalogue> {
     let mut catalogue = Arc::<Catalogue>::default();
     for (text, second) in fleets.iter().zip(1..) {
         let now = Wall(second * 1_000);
-        catalogue = reloaded(&catalogue.updated(&fleet(text), now), now);
+        let is_other_file = text.starts_with('>');
+        let text = text.trim_start_matches('>');
+        catalogue = reloaded(&catalogue.updated(&Fleet { is_other_file, ..fleet(text) }, now), now);
         assert!(Arc::ptr_eq(&catalogue, &catalogue.updated(&fleet(text), now)), "{fleets:?}");
     }
     catalogue
@@ -115,6 +118,15 @@ fn a_target_keeps_its_identity_only_if_it_is_recognised() {
         (&["a 1 agents=x", "b 1 agents=y"], "a"),
         (&["a 1, b 1", "c 1, d 1"], "a"),
         (&["a 1", "b 1 was=b"], "a"),
+        // Another file has its own devices.
+        (&["a 1", ">a 1 script=redis"], "a"),
+        (&["a 1", ">a 2"], "a.former"),
+        (&["a 1", ">b 1"], "a"),
+        (&["a 1", ">a 2", ">a 1"], "a"),
+        (&["a 1", ">b 2 was=a"], "b"),
+        (&["a 1", ">a 2 was=a"], "a"),
+        (&["a 1", ">a 2", "a 2 was=a"], "a"),
+        (&["a 1", "b 1 was=a", ">a 2, b 3", ">b 1 was=a"], "b"),
         // `was` counts once.
         (&["a 1", "b 2 was=a, a 1"], "b"),
         (&["a 1", "b 2 was=a", "b 2 was=a, a 1"], "b"),

@@ -114,14 +114,8 @@ pub fn existing_data_dir(args: &Args) -> Result<PathBuf, EarlyExit> {
 /// [`is_safe_for_root`].
 pub(super) fn last_fleet_path(args: &Args) -> Option<PathBuf> {
     let data = data_dir(args).ok()?;
-    let path = recorded_fleet_path(&data)?;
+    let path = fleet_file::last_path(&data)?;
     Owner::controlling(&data).is_none_or(|owner| is_safe_for_root(&path, &owner)).then_some(path)
-}
-
-/// Like [`last_fleet_path`], but without the check, so the caller must not trust the result.
-fn recorded_fleet_path(data: &Path) -> Option<PathBuf> {
-    let stored = fleet_file::read_record(data, &fleet_file::last_path_file(data))?;
-    Some(String::from_utf8(stored).ok()?.into())
 }
 
 /// Returns whether it is safe for root to open a path that the user `supplier` provided. The file
@@ -191,7 +185,7 @@ pub(super) fn check_not_missed(path: &Path) -> Result<()> {
 
 fn check_manager_has_file(data: &Path, path: &Path) -> Result<()> {
     let is_recorded = |recorded: PathBuf| fleet_file::is_same_file(&recorded, path);
-    if files::exists(path) || !recorded_fleet_path(data).is_some_and(is_recorded) {
+    if files::exists(path) || !fleet_file::last_path(data).is_some_and(is_recorded) {
         return Ok(());
     }
     // This succeeds if no manager is running, or if the menu runs one without a fleet file.

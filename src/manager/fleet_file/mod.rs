@@ -292,6 +292,12 @@ pub fn is_same_file(first: &Path, second: &Path) -> bool {
     resolve(&absolute_path(first)) == resolve(&absolute_path(second))
 }
 
+/// Returns whether loading `path` after `previous` switches to another fleet. If the previous file
+/// is gone, it was moved.
+pub fn is_switch(previous: &Path, path: &Path) -> bool {
+    previous.is_file() && !is_same_file(previous, path)
+}
+
 /// Resolves the links and `..` in an absolute path, as far as it exists.
 fn resolve(path: &Path) -> PathBuf {
     match (path.canonicalize(), path.parent().zip(path.file_name())) {
@@ -311,6 +317,7 @@ fn resolve(path: &Path) -> PathBuf {
 pub fn read_with_catalogue(data: &Path, path: &Path, now: Wall) -> Result<Fleet> {
     let mut fleet = read(path)?;
     attach_catalogue(&mut fleet, data, now)?;
+    fleet.is_other_file = last_path(data).is_some_and(|last| is_switch(&last, path));
     pins::assign(data, &mut fleet);
     Ok(fleet)
 }
@@ -486,6 +493,13 @@ pub fn update_missing_marker(data: &Path, path: &Path) {
 /// Returns the file that stores the path of the most recently used fleet file.
 pub fn last_path_file(data: &Path) -> PathBuf {
     data.join("fleet")
+}
+
+/// Returns the path of the most recently used fleet file. The owner of `data` controls it, so the
+/// caller must not trust it.
+pub fn last_path(data: &Path) -> Option<PathBuf> {
+    let stored = read_record(data, &last_path_file(data))?;
+    Some(String::from_utf8(stored).ok()?.into())
 }
 
 /// Reads a `file` in the data directory `data`, as the owner of that directory.

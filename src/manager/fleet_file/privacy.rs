@@ -3,7 +3,9 @@
 
 use std::path::Path;
 
-use super::{READ, absolute_path, base_dir, is_same_file, last_path_file, print_notice, resolve};
+use super::{
+    absolute_path, base_dir, is_same_file, last_path, last_path_file, print_notice, resolve,
+};
 use crate::base::error::Error;
 use crate::base::{hint, text};
 use crate::fleet::{Fleet, WrittenSecrets};
@@ -28,13 +30,11 @@ pub fn must_stay_public(path: &Path, data: Option<&Path>) -> bool {
 
 /// Returns the account of the manager that uses `data`, unless it has another fleet file than `path`.
 pub fn manager_of(path: &Path, data: &Path) -> Option<Account> {
-    // The manager's user is known even while it is stopped, from this record or its directory.
-    let record = last_path_file(data);
-    let used = READ.run(&record, b"").ok().flatten();
-    if used.is_some_and(|used| !is_same_file(Path::new(&*String::from_utf8_lossy(&used)), path)) {
+    if last_path(data).is_some_and(|used| !is_same_file(&used, path)) {
         return None;
     }
-    Account::owning(&record).or_else(|| Account::owning(data))
+    // The manager's user is known even while it is stopped, from that record or its directory.
+    Account::owning(&last_path_file(data)).or_else(|| Account::owning(data))
 }
 
 /// A manager that reads its fleet file as neither its owner nor its group.

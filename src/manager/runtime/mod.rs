@@ -189,6 +189,8 @@ impl Core {
         } else {
             self.load_catalogue(&mut fleet, &mut file)?;
         }
+        let previous = file.path.clone().or_else(|| fleet_file::last_path(self.data()));
+        fleet.is_other_file = previous.is_some_and(|it| fleet_file::is_switch(&it, path));
 
         self.apply_from(fleet, Some(path))?;
         if file.path.is_some() {

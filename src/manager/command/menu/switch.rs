@@ -46,14 +46,10 @@ fn describe_consequences(current: &Fleet, next: &Fleet) -> Vec<String> {
 
     let namesakes: HashMap<_, _> = next.targets.iter().map(|it| (&it.name, it)).collect();
     let mut heartbeats = Vec::new();
-    let mut moved = Vec::new();
     for target in &current.targets {
         let namesake = namesakes.get(&target.name);
         if target.kind.is_heartbeat() && !namesake.is_some_and(|it| it.kind.is_heartbeat()) {
             heartbeats.push(target.name.as_str());
-        }
-        if namesake.is_some_and(|it| it.full_address() != target.full_address()) {
-            moved.push(target.name.as_str());
         }
     }
 
@@ -61,7 +57,6 @@ fn describe_consequences(current: &Fleet, next: &Fleet) -> Vec<String> {
     for (consequence, names) in [
         ("these receivers get no alerts", receivers),
         ("these heartbeats stop, but keep their URLs for later", heartbeats),
-        ("these targets have another address, but share their history", moved),
     ] {
         if !names.is_empty() {
             lines.push(format!("  {consequence}: {}", format_list(&names, MAX_LISTED_NAMES)));

@@ -395,7 +395,7 @@ fn a_terminal_asks_before_a_switch_that_could_do_harm() {
     for (first, second, warning) in [
         (receiver, ALONE, Some("get no alerts: phone")),
         (r#"{"targets": ["job heartbeat:1d"]}"#, ALONE, Some("for later: job")),
-        (r#"{"targets": ["nas 127.0.0.1:2"]}"#, ALONE, Some("their history: nas")),
+        (r#"{"targets": ["nas 127.0.0.1:2"]}"#, ALONE, None),
         (r#"{"targets": ["nas 127.0.0.1:1", "tv 127.0.0.1:2"]}"#, ALONE, None),
         (receiver, receiver, None),
     ] {
