@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::settings::{outage_after_key, urgent_key};
 use super::{Fleet, FleetTarget};
-use crate::base::units::{AddressScope, Cidr, HostPort};
+use crate::base::units::{Cidr, HostPort};
 use crate::config::NAMES_MAX;
 use crate::config::parse_context::ParseContext;
 use crate::config::schema::{Entry, Keys};
@@ -224,22 +224,7 @@ fn is_within_site(target: &FleetTarget, fleet: &Fleet) -> bool {
     if target.effective_settings(fleet.defaults.settings).needs_line == Some(true) {
         return false;
     }
-    if let Some(address) = target.address.literal() {
-        return !AddressScope::is_public(address.ip());
-    }
-    target.has_local_name()
-}
-
-impl FleetTarget {
-    /// Returns whether the target's host name has no domain, or one that is used in LANs.
-    pub fn has_local_name(&self) -> bool {
-        const LOCAL_DOMAINS: [&str; 6] =
-            [".lan", ".local", ".home", ".home.arpa", ".internal", ".fritz.box"];
-
-        let name = format!(".{}", self.address.host).to_ascii_lowercase();
-        let name = name.trim_end_matches('.');
-        name.rfind('.') == Some(0) || LOCAL_DOMAINS.iter().any(|domain| name.ends_with(domain))
-    }
+    target.address.host.is_local()
 }
 
 #[cfg(test)]

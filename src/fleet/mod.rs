@@ -59,8 +59,7 @@ pub(crate) use catalogue::{
 };
 pub(crate) use groups::{FleetGroup, Selection};
 pub(crate) use import::{
-    Check, DisabledRows, List, NO_PORT, RowTraits, USES_UDP, is_header_row, is_json, is_private,
-    parse_list,
+    Check, DisabledRows, List, NO_PORT, RowTraits, USES_UDP, is_header_row, is_json, parse_list,
 };
 pub(crate) use import::{Service, SkipReason, parse_service_list};
 pub(crate) use settings::{Defaults, PageSettings, Settings};

@@ -3,13 +3,10 @@
 use std::collections::HashMap;
 
 use super::notes::{Notes, UNUSED, USED};
-use super::words::{is_address, is_one_of};
+use super::words::is_address;
 use super::{Cell, Fleet, Name};
 use crate::base::text::closest_match;
-use crate::base::units::{AddressScope, Host};
 
-/// The top-level domains of names that mean another device in each network.
-const LOCAL_DOMAINS: &str = "arpa box corp home intern internal lan local localdomain";
 const UNKNOWN: &str = "no such group yet (set NAME group=GROUP moves a target to a new one)";
 
 #[derive(Default)]
@@ -76,14 +73,4 @@ impl<'f> Groups<'f> {
 /// Normalizes a group's name or title, so that `Dentist Office` matches `dentist-office`.
 fn key(text: &str) -> String {
     text.to_lowercase().replace([' ', '_'], "-")
-}
-
-/// Returns whether `host` may be a different device at each site.
-pub fn is_private(host: &Host) -> bool {
-    match host {
-        Host::Ip(ip) => AddressScope::classify(*ip, |_| false) != AddressScope::Public,
-        Host::Name(name) => {
-            name.rsplit_once('.').is_none_or(|(_, domain)| is_one_of(LOCAL_DOMAINS, domain))
-        }
-    }
 }

@@ -45,7 +45,6 @@ use notes::Notes;
 use words::trim_markup;
 
 pub use disabled::DisabledRows;
-pub use groups::is_private;
 pub use json_keys::is_json;
 pub use table::is_header_row;
 

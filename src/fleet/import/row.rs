@@ -10,7 +10,7 @@ use super::words::{
 };
 use super::{
     Cell, Groups, Host, NO_HOST, NO_PORT, Notes, Origin, Role, Row, Service, Surroundings,
-    USES_UDP, cells, has_role, is_private, line,
+    USES_UDP, cells, has_role, line,
 };
 
 const MISSPELT_GROUP: &str = "has a private address and a group that looks misspelt; correct the group, or import the row with --group";
@@ -54,7 +54,7 @@ pub(super) fn read(row: Row, groups: &Groups, origin: Origin) -> (Vec<Service>, 
             Some(Host::Name(name)) if origin == Origin::Import && resembles_ip(&name) => {
                 service.endpoint = Err(Unsupported(NO_HOST))
             }
-            Some(host) if unknown.is_some() && is_private(&host) => {
+            Some(host) if unknown.is_some() && host.is_local() => {
                 if unknown.is_some_and(|cell| groups.has_similar(cell.text)) {
                     service.endpoint = Err(Unsupported(MISSPELT_GROUP));
                 } else if groups.has_built_in {
@@ -181,7 +181,7 @@ fn counts_beside_table(line: &str, service: &Service, surroundings: Surroundings
     }
     let Ok((address, _)) = &service.endpoint else { return is_ip(line) || line.contains('|') };
     if service.text.starts_with("http") && !line.contains('|') {
-        let is_own = line.contains(": ") && is_private(&address.endpoint.host);
+        let is_own = line.contains(": ") && address.endpoint.host.is_local();
         return !line.replace("://[", "").contains('[')
             && (surroundings == Surroundings::Sheet || is_own);
     }

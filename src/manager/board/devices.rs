@@ -60,7 +60,10 @@ impl Board {
             let lans =
                 self.rows.timelines().lans(self.rows.agent_of(index)).filter(|_| !is_vouched);
             has_address |= row.address().is_some();
-            if row.address().map_or_else(|| target.has_local_name(), |ip| is_in_lan(ip, lans)) {
+            if row
+                .address()
+                .map_or_else(|| target.address.host.is_local(), |ip| is_in_lan(ip, lans))
+            {
                 agents.push(&row.agent);
             }
         }

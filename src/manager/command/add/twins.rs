@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-use crate::fleet::{Fleet, Service, is_private};
+use crate::fleet::{Fleet, Service};
 
 /// Forgets those of the `twins`, which are positions in the fleet, that are other devices than their
 /// `rows`. The target's own agents decide. If it names none, it comes from an earlier import if most
@@ -32,7 +32,7 @@ pub(super) fn rule_out_other_sites(
                 (Some(agents), Some(site)) => agents.iter().any(|it| site.agents.contains(it)),
                 _ => majorities[&rows[at].group] > 0,
             };
-            if !is_same && rows[at].host().is_some_and(|host| is_private(&host)) {
+            if !is_same && rows[at].host().is_some_and(|host| host.is_local()) {
                 twins[at] = None;
             }
         }

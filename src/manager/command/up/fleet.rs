@@ -9,7 +9,7 @@ use super::request::Request;
 use crate::base::error::Result;
 use crate::base::hint;
 use crate::base::time_zone::Zone;
-use crate::base::units::{AddressScope, Host};
+use crate::base::units::Host;
 use crate::fleet::{Fleet, FleetAgent, KeyRule, Placements, parse_fleet};
 use crate::manager::command::add::{AddOutcome, add_typed, first_results};
 use crate::manager::command::editor::{FleetEditor, heartbeat_names};
@@ -21,9 +21,6 @@ const EXAMPLE: &str = r#"{"defaults": {"interval": "10s"},
     "targets": [{"name": "ssh", "address": "127.0.0.1:22", "script": "ssh"}]}"#;
 /// The number of public networks that must fail together before their line is blamed.
 const PUBLIC_HOSTS_MIN: usize = 3;
-/// The domains in which home networks name their devices.
-const LOCAL_DOMAINS: [&str; 7] =
-    [".local", ".lan", ".home", ".home.arpa", ".internal", ".localdomain", ".fritz.box"];
 
 /// Returns whether `fleet` is still that of a new installation. It may have the machine's `zone`,
 /// from an earlier run without targets.
@@ -104,17 +101,11 @@ fn count_public_hosts(fleet: &Fleet) -> usize {
         if target.paused || target.kind.is_heartbeat() || !target.probed_by(&built_in) {
             continue;
         }
-        match &target.address.host {
-            Host::Ip(ip) if AddressScope::classify(*ip, |_| false) == AddressScope::Public => {
-                hosts.insert(network_of(*ip).to_string());
-            }
-            Host::Ip(_) => {}
-            Host::Name(name) => {
-                let name = name.trim_end_matches('.').to_lowercase();
-                if name.contains('.') && !LOCAL_DOMAINS.iter().any(|end| name.ends_with(end)) {
-                    hosts.insert(name);
-                }
-            }
+        if !target.address.host.is_local() {
+            hosts.insert(match &target.address.host {
+                Host::Ip(ip) => network_of(*ip).to_string(),
+                Host::Name(name) => name.trim_end_matches('.').to_lowercase(),
+            });
         }
     }
     hosts.len()

@@ -70,12 +70,12 @@ impl Headings {
 
 /// Returns the only agent that had `target` in its LAN. Others may have looked for it there in vain.
 fn site_of<'t>(target: &'t TargetReport, history: &Replayed, fleet: &Fleet) -> Option<&'t Name> {
-    let has_local_name = || fleet.target(&target.label).is_some_and(|it| it.has_local_name());
+    let is_local = || fleet.target(&target.label).is_some_and(|it| it.address.host.is_local());
     let has_answered = target.all.counted.succeeded() > 0;
     let mut agents = target.agents.iter().filter(|(agent, stats)| {
         stats.heartbeat_polls == 0
             && (stats.counted.succeeded() > 0 || !has_answered)
-            && history.is_in_lan_of(&target.label, agent).unwrap_or_else(has_local_name)
+            && history.is_in_lan_of(&target.label, agent).unwrap_or_else(is_local)
     });
     let (agent, _) = agents.next()?;
     agents.next().is_none().then_some(agent)
