@@ -9,12 +9,13 @@ use super::http::http_key;
 use super::kind_keys::{address_key, answer_key, check_kind};
 use super::parse_context::{ParseContext, Problem, Problems, parse};
 use super::schema::{Entry, Keys, non_default_members};
-use super::script::{check_port, port_keys, read_script, script_json};
+use super::script::{CERT_EXPECTED, check_port, port_keys, read_script, script_json};
 use super::{INTERVAL, RETRIES, TARGETS_MAX, TIMEOUT};
 use crate::base::json::{self, quote};
 use crate::base::time_zone::Zone;
 use crate::base::units::{AddressFilter, format_duration};
 use crate::model::heartbeat::{GRACE, SecretHash};
+use crate::model::script::CertRule;
 use crate::model::{RESULTS_MAX, Recheck, SettingsInterner, Target};
 
 const REQUIRED_KEYS: &[&str] = &["name", "address", "interval_ms", "timeout_ms", "retries"];
@@ -39,6 +40,8 @@ impl Entry for Target {
         port_keys(keys, &mut settings.family, &mut settings.want);
         keys.key("script", &mut settings.script, read_script, script_json);
         http_key(keys, &mut settings.kind);
+        keys.text::<CertRule>("cert", &mut settings.redirect_cert, CERT_EXPECTED);
+        keys.flag("client_defaults", &mut settings.has_client_defaults);
         let Recheck { after, times } = &mut settings.recheck;
         keys.millis("recheck_ms", after, INTERVAL);
         keys.number("rechecks", times, 1..=RESULTS_MAX - 1);
@@ -95,6 +98,18 @@ pub fn agent_config_json(targets: &[Target]) -> String {
     }
     out.push_str("]}");
     out
+}
+
+/// Like [`agent_config_json`], without the keys that agents up to 0.12.0 reject. Their checks keep the
+/// defaults of that release.
+pub fn old_agent_config_json(targets: &[Target]) -> String {
+    let mut targets = targets.to_vec();
+    for target in targets.iter_mut().filter(|target| target.has_client_defaults) {
+        let settings = Arc::make_mut(&mut target.settings);
+        settings.has_client_defaults = false;
+        settings.redirect_cert = None;
+    }
+    agent_config_json(&targets)
 }
 
 /// Parses and validates the output of [`agent_config_json`].

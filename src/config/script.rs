@@ -21,7 +21,7 @@ use crate::model::script::{
 };
 use crate::model::{CheckKind, ProbeSettings, Want};
 
-const CERT_EXPECTED: &str = "\"warn\", \"required\" or \"trusted\"";
+pub const CERT_EXPECTED: &str = "\"warn\", \"required\" or \"trusted\"";
 const HOST_EXPECTED: &str = "a host name in quotes";
 /// Maximum length of a database user name. The limit comes from MariaDB.
 const DATABASE_USER_BYTES_MAX: usize = 80;
@@ -32,7 +32,7 @@ pub struct Exchange {
     pub tls: Option<TlsMode>,
     /// The host name for TLS and HTTP, if it differs from the host in the address.
     pub server_name: Option<String>,
-    pub cert: CertRule,
+    pub cert: Option<CertRule>,
     /// The script to run after connecting. If this is `None`, the probe only connects and, if
     /// configured, performs a TLS handshake.
     pub script: Option<FleetScript>,
@@ -55,8 +55,8 @@ impl Exchange {
         keys.describe("the host name for TLS and HTTP; by default the one in `address`");
         let server_name = &mut self.server_name;
         keys.validated_string("server_name", server_name, HOST_EXPECTED, check_server_name);
-        keys.describe("the effect of a bad certificate: a warning or a failed probe; `trusted` also verifies the issuer");
-        keys.text("cert", &mut self.cert, CERT_EXPECTED);
+        keys.describe("the effect of a bad certificate: a warning or a failed probe; `trusted` also verifies the issuer; by default a website needs a trusted one");
+        keys.text::<CertRule>("cert", &mut self.cert, CERT_EXPECTED);
         keys.describe("the reply to expect: a preset, or a list of steps");
         let write =
             if keys.hides_secrets() { FleetScript::redacted_json } else { FleetScript::json };
@@ -65,16 +65,10 @@ impl Exchange {
 
     /// Reports TLS settings that contradict each other or the script.
     pub fn check(&self, object: &mut ParseContext<'_, '_>) {
-        if self.tls_mode().is_none() {
+        if self.tls_mode().is_none() && self.http_preset().is_none() {
             let message = "this key requires TLS; add \"tls\": true";
-            if self.http_preset().is_none() {
-                object.problem_at_key("server_name", message);
-                object.problem_at_key("cert", message);
-            } else {
-                // Adding `tls` would start a handshake on a port that expects plain HTTP.
-                let message = "this key requires TLS; check the site's https:// URL instead";
-                object.problem_at_key("cert", message);
-            }
+            object.problem_at_key("server_name", message);
+            object.problem_at_key("cert", message);
         }
 
         let script_starts_tls = match &self.script {
@@ -146,12 +140,16 @@ impl Exchange {
     ) {
         let Some(check) = self.http_check(environment) else {
             settings.script = self.expand(address);
+            settings.has_client_defaults = settings.script.has_tls();
             return;
         };
-        settings.kind = CheckKind::Http(Arc::new(check));
         if self.uses_tls() {
             settings.script.steps = vec![Step::Tls(self.start_tls(address))];
+        } else {
+            settings.redirect_cert = self.cert;
         }
+        settings.kind = CheckKind::Http(Arc::new(check));
+        settings.has_client_defaults = true;
     }
 
     fn start_tls(&self, address: &HostPort) -> StartTls {
@@ -305,7 +303,7 @@ pub struct RawStep {
     expect_start: Vec<Vec<u8>>,
     reject: Vec<Vec<u8>>,
     tls: Option<String>,
-    cert: CertRule,
+    cert: Option<CertRule>,
 }
 
 impl Entry for RawStep {
@@ -321,7 +319,7 @@ impl Entry for RawStep {
         keys.describe("start TLS here, for this host name; `\"\"` accepts any");
         keys.validated_string("tls", &mut self.tls, HOST_EXPECTED, check_optional_host);
         keys.describe("with `tls`: as in a target");
-        keys.text("cert", &mut self.cert, CERT_EXPECTED);
+        keys.text::<CertRule>("cert", &mut self.cert, CERT_EXPECTED);
         keys.comment(&mut self.comment);
     }
 
@@ -458,10 +456,11 @@ mod tests {
     use crate::fleet::{KeyRule, parse_fleet};
 
     #[test]
-    fn a_certificate_rule_for_plain_http_is_refused_with_advice_that_works() {
-        let text = r#"{"targets": [{"name": "t", "address": "h:80", "script": "http", "cert": "trusted"}]}"#;
-        let problems = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap_err();
-        assert!(problems[0].to_string().contains("https:// URL"), "{}", problems[0]);
+    fn the_former_defaults_are_saved_if_they_are_set() {
+        let text = r#"{"targets": [{"name": "t", "address": "h:80", "cert": "warn",
+            "script": {"preset": "http", "redirects": "same-host"}}]}"#;
+        let saved = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap().to_json();
+        assert!(saved.contains("\"warn\"") && saved.contains("\"same-host\""), "{saved}");
     }
 
     #[test]

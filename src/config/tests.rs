@@ -235,7 +235,7 @@ fn settings_are_shown_as_they_are_typed() {
     let got: Vec<String> =
         settings(&fleet.in_force(web)).iter().map(|s| s[..2].join("=")).collect();
     let expected = "name=web address=w:80 interval=2s timeout=1s retries=1 family=any want=open \
-        tls=- server_name=- cert=warn script=- answer=- slow=- loss=- down_after=3 up_after=2 retry_interval=1s \
+        tls=- server_name=- cert=- script=- answer=- slow=- loss=- down_after=3 up_after=2 retry_interval=1s \
         down_when=majority cert_days=14 needs_line=- agents=- depends_on=- group=- tags=a,b \
         title=- paused=false goal=- was=- alerts=true urgent=true outage_after=-";
     assert_eq!(got.join(" ").replace(", ", ","), expected);

@@ -89,11 +89,12 @@ fn http_conditions(preset: &Preset) -> Vec<String> {
         let operator = test.operator.map_or("=", |operator| operator.as_str());
         conditions.push(format!("JSON {} {operator} {}", test.path, test.operand));
     }
-    match options.redirects {
-        Redirects::SameHost => {}
-        Redirects::Any => conditions.push("redirects are followed to any host".to_string()),
-        Redirects::None => conditions.push("redirects are not followed".to_string()),
-    }
+    let redirects = options.redirects.map(|redirects| match redirects {
+        Redirects::SameHost => "redirects are followed only on the same host",
+        Redirects::Any => "redirects are followed to any host",
+        Redirects::None => "redirects are not followed",
+    });
+    conditions.extend(redirects.map(String::from));
     conditions
 }
 

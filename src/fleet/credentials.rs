@@ -10,7 +10,6 @@ use crate::base::secret::Environment;
 use crate::base::text::format_list;
 use crate::config::parse_context::Problems;
 use crate::model::Name;
-use crate::model::script::CertRule;
 use crate::model::script::preset::Preset;
 
 /// Maximum number of targets listed by name in a warning.
@@ -68,30 +67,14 @@ impl Fleet {
         warnings
     }
 
-    /// Returns warnings about credentials that could reach the wrong server.
-    pub(crate) fn credential_warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
-        let mut unencrypted = Vec::new();
-        let mut unverified = Vec::new();
-        for target in self.targets.iter().filter(|target| target.has_credentials()) {
-            let name = target.name.as_str();
-            if !target.exchange.uses_tls() {
-                unencrypted.push(name);
-            } else if target.exchange.cert != CertRule::Trusted {
-                unverified.push(name);
-            }
-        }
-
-        for (names, problem) in [
-            (unencrypted, "without TLS, so no certificate is verified; use \"https\""),
-            (unverified, "although the certificate is not verified; add \"cert\": \"trusted\""),
-        ] {
-            if !names.is_empty() {
-                let names = format_list(&names, NAMED_MAX);
-                warnings.push(format!("{names}: credentials are sent {problem}"));
-            }
-        }
-        warnings
+    /// Returns a warning if any target sends its credentials without TLS.
+    pub(crate) fn credential_warning(&self) -> Option<String> {
+        let unencrypted =
+            self.targets.iter().filter(|it| it.has_credentials() && !it.exchange.uses_tls());
+        let names: Vec<&str> = unencrypted.map(|target| target.name.as_str()).collect();
+        let problem =
+            "credentials are sent without TLS, so no certificate is verified; use \"https\"";
+        (!names.is_empty()).then(|| format!("{}: {problem}", format_list(&names, NAMED_MAX)))
     }
 }
 
@@ -142,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn unverified_servers_and_missing_variables_get_warnings() {
+    fn unencrypted_credentials_and_missing_variables_get_warnings() {
         let fleet = parse(
             r#"{"targets": ["open https://h/", "plain http://me:${PW}@h/", "lax https://me:${SET}@h/",
                 {"name": "safe", "address": "h:1", "cert": "trusted",
@@ -150,8 +133,8 @@ mod tests {
         );
         let environment = |name: &str| (name == "SET").then(|| "x".to_string());
         let mut warnings = fleet.environment_warnings(&environment, "is disabled");
-        warnings.extend(fleet.credential_warnings());
-        let starts = ["target plain is disabled", "plain: credentials", "lax: credentials"];
+        warnings.extend(fleet.credential_warning());
+        let starts = ["target plain is disabled", "plain: credentials"];
         assert_eq!(warnings.len(), starts.len(), "{warnings:?}");
         for (warning, start) in warnings.iter().zip(starts) {
             assert!(warning.starts_with(start), "{warning}");

@@ -331,6 +331,8 @@ impl Fleet {
             want: target.want,
             script: Script::default(),
             recheck: self.recheck_of(target),
+            redirect_cert: None,
+            has_client_defaults: false,
         };
         target.exchange.apply_to(&mut resolved, &target.address, environment);
         let default_timeout =

@@ -15,6 +15,8 @@ pub enum FailureDetail {
     /// A heartbeat has not had its first check-in.
     Waiting,
     HttpStatus(u16),
+    /// The check has refused the server's certificate.
+    Certificate,
 }
 
 impl FailureDetail {
@@ -27,6 +29,7 @@ impl FailureDetail {
             FailureKind::Local if text.starts_with("no network") => Some(FailureDetail::NoNetwork),
             FailureKind::Local if text.starts_with("resolve") => Some(FailureDetail::Unresolved),
             FailureKind::Local if text == heartbeat::WAITING => Some(FailureDetail::Waiting),
+            FailureKind::Mismatch if blames_certificate(text) => Some(FailureDetail::Certificate),
             FailureKind::Mismatch => http_status(text).map(FailureDetail::HttpStatus),
             _ => None,
         }
@@ -50,6 +53,10 @@ impl FailureDetail {
             _ => text,
         }
     }
+}
+
+fn blames_certificate(text: &str) -> bool {
+    text.split_once(": ").is_some_and(|(_address, rest)| rest.starts_with("its certificate "))
 }
 
 /// Returns the HTTP status with which a failure's message begins.

@@ -5,9 +5,10 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::script::Script;
+use super::script::{CertRule, Script, Step};
 use super::{CheckKind, Name, TargetAddress};
 use crate::base::keyword::words;
+use crate::base::text::redact::has_marked_secret;
 use crate::base::units::{Family, HostPort};
 
 /// An endpoint that an agent probes. Dereferences to its [`ProbeSettings`].
@@ -34,7 +35,13 @@ pub struct ProbeSettings {
     pub family: Family,
     pub want: Want,
     pub script: Script,
+    /// The rule for certificates after a redirect, if an HTTP check starts without TLS.
+    pub redirect_cert: Option<CertRule>,
     pub recheck: Recheck,
+    /// Whether the check judges certificates, redirects and credentials as a client would, where `cert`
+    /// and `redirects` aren't set. Otherwise they are `warn` and `same-host`, which is what releases up
+    /// to 0.12.0 mean by omitting them.
+    pub has_client_defaults: bool,
 }
 
 /// How soon the agent notices and confirms a recovery, unless the user has chosen a longer time.
@@ -51,6 +58,18 @@ impl ProbeSettings {
         } else {
             RECOVERY_INTERVAL.max(after)
         }
+    }
+
+    /// Returns whether the check sends a password or token: in its HTTP request, or in its script after
+    /// the TLS handshake.
+    pub(crate) fn sends_credentials(&self) -> bool {
+        if let CheckKind::Http(check) = &self.kind {
+            return check.has_credentials || (self.has_client_defaults && check.has_named_secret());
+        }
+        let mut encrypted = self.script.steps.iter().skip_while(|it| !matches!(it, Step::Tls(_)));
+        encrypted.any(|step| {
+            matches!(step, Step::Send(bytes) if has_marked_secret(&String::from_utf8_lossy(bytes)))
+        })
     }
 
     /// Returns whether a probe exchanges any data with the server after it has connected.

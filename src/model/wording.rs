@@ -115,6 +115,7 @@ pub enum Reason {
     Closed,
     Dns,
     HttpStatus(u16),
+    BadCertificate,
     WrongResponse,
     /// The agent could not attempt the probe.
     NotProbed,
@@ -141,6 +142,7 @@ impl Reason {
             FailureKind::Dns => Reason::Dns,
             FailureKind::Mismatch => match FailureDetail::decode(why, text) {
                 Some(FailureDetail::HttpStatus(status)) => Reason::HttpStatus(status),
+                Some(FailureDetail::Certificate) => Reason::BadCertificate,
                 _ => Reason::WrongResponse,
             },
             FailureKind::Local => Reason::NotProbed,
@@ -165,6 +167,7 @@ impl Reason {
             Reason::Closed => "hung up",
             Reason::Dns => "DNS error",
             Reason::HttpStatus(_) | Reason::WrongResponse => "wrong answer",
+            Reason::BadCertificate => "certificate",
             Reason::NotProbed => "can't probe",
             Reason::Unsupported => "unsupported",
             Reason::Overdue => "overdue",
@@ -194,6 +197,7 @@ impl Reason {
             Reason::NoRoute => "could not be reached",
             Reason::Closed => "dropped connections",
             Reason::Dns => "its name could not be looked up",
+            Reason::BadCertificate => "had an invalid certificate",
             Reason::HttpStatus(400..) => "responded with an error",
             Reason::HttpStatus(_) | Reason::WrongResponse => "did not respond as expected",
             Reason::NotProbed | Reason::Unsupported | Reason::NotListening => {

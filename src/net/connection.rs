@@ -16,6 +16,7 @@ use crate::net::dial::failure_kind_of;
 use crate::net::graceful_close::GracefulClose;
 use crate::net::stream::TimedStream;
 use crate::net::tls::{self, Chain, Client, Offer, TlsSession};
+use crate::sys::files::ca_store::CaStore;
 use crate::sys::threads::lock;
 use crate::sys::{clock, files};
 
@@ -34,6 +35,8 @@ pub struct Connection {
     pub offer: Offer,
     /// Whether the TLS handshake names HTTP/1.1 as the protocol that follows.
     pub offers_http: bool,
+    /// The CAs against which the server's certificate is verified.
+    pub ca_store: CaStore,
     /// Whether the server rejected the cipher suites that we offered in the TLS handshake.
     pub is_offer_refused: bool,
     tls: Option<Box<TlsSession>>,
@@ -47,14 +50,15 @@ impl Connection {
             certificate: Vec::new(),
             offer: Offer::Usable,
             offers_http: false,
+            ca_store: CaStore::Configured,
             is_offer_refused: false,
             tls: None,
         }
     }
 
     /// Performs a TLS handshake with the server named `host`. If `host` is empty, the name in the
-    /// certificate is not checked. If `wants_proof` is set, the server must prove that it holds the
-    /// private key of its certificate.
+    /// certificate is not checked. If `wants_proof` is set, the certificate counts as trusted only
+    /// if the server proves that it holds the private key.
     ///
     /// The version, cipher and certificate are returned even if the handshake fails after receiving
     /// them.
@@ -66,7 +70,7 @@ impl Connection {
         let leaf_der = Cell::default();
         let validate = |chain: &Chain<'_>| {
             leaf_der.set(chain.leaf().whole.to_vec());
-            trust_cache::best_path(chain)
+            trust_cache::best_path(chain, self.ca_store)
         };
         let mut client = Client::new(host, &seed, clock::wall(), &validate);
         client.wants_proof = wants_proof;
@@ -196,7 +200,7 @@ pub fn evaluate_delivery_tls(
     let certificate = details.and_then(|details| details.certificate.as_ref());
     let trust = certificate.filter(|it| it.flaw.is_none()).and_then(|it| it.trust);
     if rule == CertRule::Trusted && trust >= Some(Trust::UnknownAuthority) {
-        if let Some(cause) = files::ca_store::describe_override() {
+        if let Some(cause) = CaStore::Configured.describe_override() {
             failure.text += &format!("; {cause}");
         }
     }

@@ -8,13 +8,14 @@ use std::time::SystemTime;
 use crate::base::crypto::sha256;
 use crate::model::Trust;
 use crate::net::tls::{CertPath, Chain};
-use crate::sys::files::ca_store::{load_ca_certificates, system_roots, trust_store_paths};
+use crate::sys::files::ca_store::{CaStore, load_ca_certificates};
 use crate::sys::threads::lock;
 
 /// Maximum number of cached chains. A full cache is cleared.
 const CHAINS_MAX: usize = 10_000;
 
-static CACHE: LazyLock<Mutex<Cache>> = LazyLock::new(Mutex::default);
+/// One cache for each [`CaStore`].
+static CACHES: LazyLock<[Mutex<Cache>; 2]> = LazyLock::new(Default::default);
 
 /// The CA files and directories, with their modification times.
 type CaSources = Vec<(PathBuf, Option<SystemTime>)>;
@@ -42,35 +43,38 @@ impl Cache {
     }
 }
 
-/// Returns the best path from a server's certificate to a CA that this host trusts.
+/// Returns the best path from a server's certificate to a CA in `store`.
 ///
 /// The result is cached until the CA files change. Its trust is `NoAuthorities` if the trust store
-/// is missing or unreadable.
-pub fn best_path(chain: &Chain<'_>) -> CertPath {
+/// is missing, empty or unreadable.
+pub fn best_path(chain: &Chain<'_>, store: CaStore) -> CertPath {
+    let cache = &CACHES[store as usize];
     let digest = sha256(&chain.bytes().flat_map(sha256).collect::<Vec<_>>());
-    let sources = trust_store_paths();
-    if let Some(path) = lock(&CACHE).get(&sources, &digest) {
+    let sources = store.paths();
+    if let Some(path) = lock(cache).get(&sources, &digest) {
         return path;
     }
 
     // Skip missing files, because an environment variable may name a file that does not exist.
     let existing = sources.iter().filter(|(_, modified)| modified.is_some());
     let files: Vec<PathBuf> = existing.map(|(file, _)| file.clone()).collect();
-    let mut issuers = load_ca_certificates(&files, |certificate| chain.may_be_from(certificate));
-    // Use the system's root certificates only if there are no CA files, because `SSL_CERT_FILE` and
-    // `SSL_CERT_DIR` override them.
-    let roots = if sources.is_empty() { system_roots() } else { &[] };
+    let roots = store.registry_roots();
+    let mut is_empty = roots.is_empty();
+    let mut issuers = load_ca_certificates(&files, |certificate| {
+        is_empty = false;
+        chain.may_be_from(certificate)
+    });
     if let Ok(issuers) = &mut issuers {
         issuers.extend(roots.iter().filter(|root| chain.may_be_from(root)).cloned());
     }
     let mut path = chain.path(issuers.as_deref().unwrap_or_default());
-    if (files.is_empty() && roots.is_empty()) || issuers.is_err() {
+    if is_empty || issuers.is_err() {
         path.trust = Trust::NoAuthorities;
     }
 
     // Don't cache a failure to read the trust store, because it may be temporary.
     if issuers.is_ok() {
-        lock(&CACHE).insert(sources, digest, path);
+        lock(cache).insert(sources, digest, path);
     }
     path
 }

@@ -67,7 +67,9 @@ fn ping_cost(table: &mut Table) {
             return eprintln!("ping: skipped, as there is no {program}");
         }
     }
-    let [agent_us, loop_us, blackbox_us, fping_us] = measure_in_namespace(MEASURE_COST)[..] else {
+    let [agent_us, loop_us, blackbox_us, fping_us] =
+        measure_in_namespace(NAMESPACE_SETUP, MEASURE_COST)[..]
+    else {
         return eprintln!("ping: skipped, as it needs ip and a network namespace");
     };
     add_ratio(table, "ping: the agent, to a loop that runs ping", 1.0, [agent_us, loop_us]);
@@ -100,12 +102,12 @@ fn measure_ping_cost(dir: &Dir) {
     println!("{}", times.map(|time| time.to_string()).join(" "));
 }
 
-/// Runs this program with `argument` in a network namespace, where any user may open ICMP sockets,
-/// and returns the figures that it prints.
-fn measure_in_namespace(argument: &str) -> Vec<f64> {
+/// Runs this program with `argument` in namespaces that the script `setup` prepares, and returns the
+/// figures that it prints. Any user may open ICMP sockets there.
+pub fn measure_in_namespace(setup: &str, argument: &str) -> Vec<f64> {
     let own = std::env::current_exe().expect("this program's path");
     let output = Command::new("unshare")
-        .args(["-rn", "sh", "-c", NAMESPACE_SETUP, "sh", arg(&own), argument])
+        .args(["-rmn", "sh", "-c", setup, "sh", arg(&own), argument])
         // Cargo adds directories in which every `ping` would first look for its libraries.
         .env_remove("LD_LIBRARY_PATH")
         .stderr(Stdio::inherit())
@@ -132,7 +134,8 @@ fn ping_on_schedule() {
 
 /// 250 ping targets every 10 s, half of them dead, next to 250 TCP probes a second.
 fn ping_load(table: &mut Table) {
-    let [late_ms, skipped, zombies, up] = measure_in_namespace(MEASURE_LOAD)[..] else {
+    let [late_ms, skipped, zombies, up] = measure_in_namespace(NAMESPACE_SETUP, MEASURE_LOAD)[..]
+    else {
         return eprintln!("ping: skipped, as it needs ip and a network namespace");
     };
     table.timing("250 pings, half dead: lateness of all probes, p99", "ms", 1.0, late_ms);

@@ -57,6 +57,7 @@ const PARTS: &[(&str, Measure)] = &[
 fn main() {
     load::be_what_is_asked();
     kinds::measure_pings_if_asked();
+    http::measure_if_asked();
     // `cargo test --all-targets` starts this, too, and must not take so long.
     if !std::env::args().any(|arg| arg == "--bench") {
         return;

@@ -49,9 +49,7 @@ fn a_target_without_tls_promises_no_check_of_its_certificate() {
         let done = command(&site, &["set", "t0", setting]);
         assert_eq!(done.code(0).stdout.contains("only with tls"), !has_tls, "{}", done.stdout);
         let status = site.reading(&["status", "t0"]);
-        for key in ["\ncert ", "\ncert_days "] {
-            assert_eq!(status.contains(key), has_tls, "{status}");
-        }
+        assert_eq!(status.contains("\ncert_days "), has_tls, "{status}");
     }
 }
 

@@ -176,6 +176,7 @@ def set_up(fleet: Fleet, webhook: rig.Webhook) -> None:
             {"name": "web", "address": web, "group": "acme", "agents": ["local", "attic"]},
             {"name": "database", "address": fleet.addresses["db"]},
             {"name": "echo", "address": web, "script": [{"send": "hello"}, {"expect": "hello"}]},
+            {"name": "page", "address": f"http://{fleet.addresses['http']}/readyz", "agents": ["attic"]},
             {"name": "backup", "cron": "30 2 * * *"},
         ],
         "alerts": [{"name": "ops", "webhook": f"http://{webhook.address}/", "body": "json", "on": ["down", "up"], "group_wait": "0s"}],
@@ -231,8 +232,12 @@ def check_upgrade(fleet: Fleet, webhook: rig.Webhook, steps: list[tuple[Path, Pa
             fleet.start_agents(agents)
             agents_version = agents
         fleet.wait_for_state("db", "down")
+        if manager == CURRENT:
+            # An agent of the previous release would reject this key, and with it the next target.
+            fleet.ask("set", "page", "cert=trusted")
         fleet.ask("add", f"new{step}={fleet.addresses['web']}", "--set", f"agents={','.join(AGENTS)}")
         fleet.wait_for_state(f"new{step}", "up")
+        fleet.wait_for_state("page", "up")
         fleet.get(check_in)
         fleet.wait_for_state("backup", "up")
         assert "kept by every version" in fleet.ask("silence"), "the silence is gone"

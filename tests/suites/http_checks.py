@@ -6,6 +6,7 @@ import os
 import subprocess
 import sys
 from dataclasses import dataclass, field
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -33,6 +34,18 @@ http {
   }
   server {
     listen 8446 ssl; ssl_certificate ending.crt; ssl_certificate_key ending.key;
+  }
+  server {
+    listen 80; listen 443 ssl; server_name shop.example moved.example;
+    ssl_certificate $ssl_server_name.pem; ssl_certificate_key website.key;
+    location ~ ^/to/(https?)/(.*)$ { return 302 $1://$2; }
+    location = /busy { return 503; }
+    location = /bots { return 429; }
+    location = /api { if ($http_x_api_key != TOKEN) { return 302 https://moved.example/; } return 200; }
+  }
+  server {
+    listen 443 ssl; server_name *.example;
+    ssl_certificate $ssl_server_name.pem; ssl_certificate_key website.key;
   }
   server {
     listen 80; listen 443 ssl; server_name site.test www.site.test other.test backend.test;
@@ -151,6 +164,7 @@ class Case:
     difference: str = ""
     # Text that `status NAME` must show.
     shows: str = ""
+    cert: str = ""
 
 
 LOGIN = {"user": "me", "password": "${PASSWORD}"}
@@ -158,6 +172,22 @@ WELCOME = {"body": "Welcome"}
 ANY = {"redirects": "any"}
 POST = {"request_body": "a=1"}
 N, A = "http://site.test", "http://site.test:8080"
+# The names in .example are websites, with this address. Those in .test are on loopback, and so count as devices.
+PUBLIC = "203.0.113.10"
+SHOP = "https://shop.example"
+# For each website's certificate: its issuer, the name that it is for, its days, and whether the issuer's is sent too.
+WEBSITES = {
+    "shop": ("issuer", "DNS:shop.example", (-9, 80), True),
+    "moved": ("issuer", "DNS:moved.example", (-9, 80), True),
+    "common-name": ("issuer", "", (-9, 80), True),
+    "expired": ("issuer", "DNS:expired.example", (-90, -1), True),
+    "early": ("issuer", "DNS:early.example", (2, 80), True),
+    "parked": ("issuer", "DNS:parking.example", (-9, 80), True),
+    "incomplete": ("issuer", "DNS:incomplete.example", (-9, 80), False),
+    "foreign": ("stranger", "DNS:foreign.example", (-9, 80), True),
+    "self-signed": (None, "DNS:self-signed.example", (-9, 80), False),
+}
+KEY = {"headers": {"X-Api-Key": TOKEN}}
 CASES = [
     Case(f"{N}/", "up"),
     Case(f"{N}/empty", "up"),
@@ -233,14 +263,14 @@ CASES = [
     Case("https://site.test/ending", "up", shows="at www.site.test:8446 after a redirect"),
     Case(f"{N}/health.json", "up", {"json_tests": {"workers": {"min": 1, "max": 10}}}),
     Case(f"{N}/health.json", "down", {"json_tests": {"workers": {"min": 10}}}, shows="a number of at least 10"),
-    Case(f"{N}/parked", "up", difference="a bad certificate is a warning", shows="is for another name"),
+    Case(f"{N}/parked", "up", difference="a device's bad certificate is a warning", shows="is for another name"),
     Case(f"{N}/binary.html", "up", WELCOME, difference="curl refuses an unknown Content-Encoding"),
     Case(f"{A}/camera", "up", {"status": 401}, difference="an explicit status"),
     Case(f"{N}/to-shut", "up", difference="a redirect to a login"),
     Case("https://site.test/post-plain", "unknown", POST, difference="a body without TLS", shows="without TLS"),
     Case(f"{N}/post-elsewhere", "unknown", {**ANY, **POST}, difference="a body for another host", shows="another host"),
     Case(f"{N}/to-login", "up", difference="a redirect to a login"),
-    Case(f"{N}/elsewhere-broken", "up", difference="a redirect to another host"),
+    Case(f"{N}/elsewhere-broken", "up", difference="a device's redirect to another host"),
     Case(f"{N}/app", "up", {"status": 302}, difference="an explicit 3xx status"),
     Case(f"{N}/private/", "up", {"status": ["2xx", 401]}, difference="an explicit status"),
     Case(f"{N}/old-tls", "up"),
@@ -248,7 +278,59 @@ CASES = [
     Case(f"{N}/packed.html", "unknown", WELCOME, difference="a compressed body"),
     Case(f"{N}/koi8.html", "unknown", {"body": "Привет"}, difference="another character set"),
     Case(f"{N}/huge.html", "unknown", {"body": "Imprint"}, difference="a body above 16 MiB"),
+    Case(f"{N}/parked", "down", cert="trusted", shows="is for another name"),
+    Case(f"{SHOP}/", "up"),
+    Case("https://common-name.example/", "up"),
+    Case("https://expired.example/", "down", shows="has expired (cert=warn"),
+    Case("https://parked.example/", "down", shows="is for another name"),
+    Case("https://incomplete.example/", "down", shows="an intermediate certificate is missing"),
+    Case("https://foreign.example/", "down", shows="a CA that this host does not know"),
+    Case("https://self-signed.example/", "down", shows="is self-signed"),
+    Case("https://self-signed.example/", "down", KEY, shows="is self-signed"),
+    Case("https://self-signed.example/", "up", cert="warn", difference="an explicit cert"),
+    Case("https://early.example/", "up", difference="the agent's clock may be wrong"),
+    Case("https://early.example/", "unknown", KEY, difference="an unverified server", shows="no credentials were sent"),
+    Case(f"https://{PUBLIC}:8445/", "up", difference="an IP address is no website"),
+    Case(f"https://{PUBLIC}:8445/", "unknown", KEY, difference="an unverified server", shows="cert=warn"),
+    Case(f"{SHOP}/api", "up", KEY),
+    Case(f"{SHOP}/api", "down", {"headers": {"X-Api-Key": "expired"}}, difference="credentials that lead to a login"),
+    Case(f"{SHOP}/to/https/moved.example/", "up"),
+    Case(f"{SHOP}/to/https/moved.example/busy", "down", shows="moved.example/busy"),
+    Case(f"{SHOP}/to/https/gone.example/", "down"),
+    Case(f"{SHOP}/to/http/localhost:3000/", "down", shows="localhost:3000"),
+    Case("http://shop.example/to/https/self-signed.example/", "down", shows="is self-signed"),
+    Case("http://shop.example/to/https/self-signed.example/", "up", cert="warn", difference="an explicit cert"),
+    Case(f"{SHOP}/to/https/moved.example/bots", "up", difference="a filter for bots"),
+    Case(f"{SHOP}/to/http/site.test/busy", "up", difference="a private address", shows="a private address"),
+    Case(f"{SHOP}/to/https/moved.example/busy", "up", {"redirects": "same-host"}, difference="an explicit redirects"),
 ]
+
+
+def issue(name, issuer, extensions, days, key):
+    """Makes NAME.crt, which is valid between these days from now. Without an issuer, it signs itself."""
+    start, end = ((datetime.now(timezone.utc) + timedelta(day)).strftime("%Y%m%d%H%M%SZ") for day in days)
+    Path("issued").write_text("")
+    Path("ca.conf").write_text(
+        "[ca]\ndefault_ca=own\n[own]\ndatabase=issued\nnew_certs_dir=tmp\nrand_serial=yes\ndefault_md=sha256\n"
+        f"policy=names\nx509_extensions=uses\n[names]\ncommonName=supplied\n[uses]\n{extensions}\n"
+    )
+    run("openssl", *f"req -new -key {key} -subj /CN={name} -out request".split())
+    signer = f"-cert {issuer}.crt -keyfile {issuer}.key" if issuer else f"-selfsign -keyfile {key}"
+    run("openssl", *f"ca -batch -notext -config ca.conf {signer} -startdate {start} -enddate {end} -in request -out {name}.crt".split())
+    return Path(f"{name}.crt").read_text()
+
+
+def prepare_websites():
+    for name in "root", "issuer", "stranger", "website":
+        run("openssl", *f"genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out {name}.key".split())
+    authorities = {}
+    for name, issuer in ("root", None), ("issuer", "root"), ("stranger", None):
+        authorities[name] = issue(name, issuer, "basicConstraints=critical,CA:TRUE", (-900, 900), f"{name}.key")
+    Path("trusted.crt").write_text(authorities["root"])
+    for name, (issuer, names, days, sends_issuer) in WEBSITES.items():
+        extensions = f"subjectAltName={names}" if names else "basicConstraints=CA:FALSE"
+        own = issue(f"{name}.example", issuer, extensions, days, "website.key")
+        Path(f"{name}.example.pem").write_text(own + (authorities[issuer] if sends_issuer else ""))
 
 
 def prepare_files():
@@ -270,6 +352,7 @@ def prepare_files():
     for name, content in files.items():
         Path("www", name).write_bytes(content)
     Path("passwords").write_text("me:" + run("openssl", "passwd", "-apr1", PASSWORD))
+    prepare_websites()
     names = "subjectAltName=DNS:site.test,DNS:www.site.test,DNS:backend.test"
     for name, days, extension in ("site", 90, names), ("ending", 5, names), ("parked", 90, "subjectAltName=DNS:parking.test"):
         options = f"-newkey rsa:2048 -nodes -days {days} -subj /CN={name} -keyout {name}.key -out {name}.crt"
@@ -279,7 +362,10 @@ def prepare_files():
     Path("nginx.conf").write_text(NGINX)
     modules = [f"LoadModule {name}_module /usr/lib/apache2/modules/mod_{name}.so\n" for name in APACHE_MODULES.split()]
     Path("apache.conf").write_text("".join(modules) + APACHE)
-    Path("hosts").write_text("127.0.0.1 localhost site.test www.site.test\n127.0.0.2 other.test\n")
+    websites = " ".join(f"{name}.example" for name in WEBSITES)
+    Path("hosts").write_text(f"127.0.0.1 localhost site.test www.site.test\n127.0.0.2 other.test\n{PUBLIC} {websites}\n")
+    # Any other name doesn't exist.
+    Path("nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: files\n")
 
 
 def port_of(url):
@@ -292,7 +378,9 @@ def target_of(number, case):
     target["script"] = {"preset": url.scheme, "path": url._replace(scheme="", netloc="").geturl(), **case.options}
     if case.address:
         target["server_name"] = url.hostname
-    if url.scheme == "https":
+    if case.cert:
+        target["cert"] = case.cert
+    elif url.scheme == "https" and url.hostname.endswith(".test"):
         target["cert"] = "trusted"
     return target
 
@@ -337,7 +425,9 @@ def settled_states():
 
 def main():
     prepare_files()
-    run("mount", "--bind", "hosts", "/etc/hosts")
+    for name in "hosts", "nsswitch.conf":
+        run("mount", "--bind", name, f"/etc/{name}")
+    run("ip", "address", "add", PUBLIC, "dev", "lo")
     rig.start("nginx", "nginx", "-p", os.getcwd(), "-c", "nginx.conf", "-e", "nginx.log")
     rig.start("apache", "apache2", "-d", os.getcwd(), "-f", "apache.conf", "-DFOREGROUND", start_new_session=True)
     for url in N, A:

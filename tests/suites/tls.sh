@@ -91,7 +91,7 @@ with() { echo "-key $dir/$1.key -cert $dir/$1.crt"; }
     server 'ECDSA certificate for *.example.org' 'yes|yes|yes|yes' $(with ecdsa)
     server 'Ed25519 certificate' 'yes|yes|yes|yes' $(with ed25519)
     server 'chain of three, the second ends first' 'yes|yes|yes|yes' $(with chained) -cert_chain "$dir/above.crt"
-    server 'expired certificate' 'yes|yes|yes|no' $(with expired)
+    server 'expired certificate' 'yes|yes|no|no' $(with expired)
     server 'certificate for another name' 'yes|yes|yes|no' $(with other)
     server 'chain without its second certificate' 'yes|yes|yes|no' $(with chained)
     server 'self-signed certificate' 'yes|yes|yes|no' $(with self)

@@ -140,24 +140,34 @@ pub(super) fn secret_path_parameters(path: &str) -> impl Iterator<Item = &str> {
     parameters.filter(|parameter| parameter_secrecy(parameter) == Secrecy::Secret)
 }
 
+/// Returns whether a parameter in `path` or its query has the name of a secret.
+pub fn has_secret_parameter(path: &str) -> bool {
+    path.split(['?', '&', ';']).skip(1).any(is_named_as_secret)
+}
+
 /// Returns the secrecy of a query's `name=value`, not counting the values of its variables.
 pub(super) fn parameter_secrecy(parameter: &str) -> Secrecy {
     if parameter.is_empty() || FreeText(parameter).has_variables() {
         return literal_secrecy(&FreeText(parameter).parts());
     }
-    let (name, value) = parameter.split_once('=').unwrap_or_default();
-    let name = name.to_ascii_lowercase();
-    let is_secret = name.split(|c: char| !c.is_ascii_alphabetic()).any(|word| {
-        SECRET_PARAMETERS.contains(&word)
-            || (is_secret_name(word) && !PLAIN_PARAMETERS.contains(&word))
-    });
-    if is_secret && !value.is_empty() {
+    if is_named_as_secret(parameter) {
         Secrecy::Secret
     } else if form_value(parameter).len() >= KEY_BYTES_MIN {
         Secrecy::Likely
     } else {
         Secrecy::Possible
     }
+}
+
+/// Returns whether `name=value` has a value, and a name such as `token`.
+fn is_named_as_secret(parameter: &str) -> bool {
+    let (name, value) = parameter.split_once('=').unwrap_or_default();
+    let name = name.to_ascii_lowercase();
+    let is_secret = name.split(|c: char| !c.is_ascii_alphabetic()).any(|word| {
+        SECRET_PARAMETERS.contains(&word)
+            || (is_secret_name(word) && !PLAIN_PARAMETERS.contains(&word))
+    });
+    is_secret && !value.is_empty()
 }
 
 /// Judges the text around variables. Punctuation and the labels of variables are not secret.

@@ -17,7 +17,9 @@ mod written;
 use std::fmt;
 
 pub use credentials::{Credentials, split_login, split_user_info};
-pub use definition::{RequestPart, Secrecy, hide_sent, is_plain_header, redactor_for};
+pub use definition::{
+    RequestPart, Secrecy, has_secret_parameter, hide_sent, is_plain_header, redactor_for,
+};
 pub use free_text::FreeText;
 pub use headers::{HEADERS_MAX, HeaderTemplate, SecretHeader};
 pub use template::{Environment, Template};

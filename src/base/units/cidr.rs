@@ -8,6 +8,8 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
+use super::AddressScope;
+
 use crate::base::json::text_fields;
 use crate::base::text::display_as;
 
@@ -83,6 +85,7 @@ display_as!(Cidr: "{}/{}", network, len);
 pub struct AddressFilter {
     allow: Vec<Cidr>,
     deny: Vec<Cidr>,
+    is_public_only: bool,
 }
 
 impl AddressFilter {
@@ -95,7 +98,13 @@ impl AddressFilter {
         Ok(AddressFilter {
             allow: parse_rules("--allow", allow)?,
             deny: parse_rules("--deny", deny)?,
+            is_public_only: false,
         })
+    }
+
+    /// Returns a filter that also forbids every address that isn't public.
+    pub(crate) fn public_only(&self) -> AddressFilter {
+        AddressFilter { is_public_only: true, ..self.clone() }
     }
 
     /// Returns the reason why connecting to `ip` is forbidden, or `None` if it is allowed.
@@ -117,6 +126,9 @@ impl AddressFilter {
         }
         if !self.allow.is_empty() && !self.allow.iter().any(|net| net.contains(destination)) {
             return Some(format!("{destination} is not within --allow"));
+        }
+        if self.is_public_only && !AddressScope::is_public(destination) {
+            return Some(format!("{destination} is not public"));
         }
         None
     }

@@ -47,7 +47,7 @@ pub fn preset_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     keys.key("status", &mut preset.status, read_statuses, |statuses| write_statuses(statuses));
     content_keys(keys, &mut preset.body, body_absent);
     json_keys(keys, json, json_tests);
-    keys.describe("the redirects to follow");
+    keys.describe("the redirects to follow; by default those on the same host, and a website's to other public hosts");
     redirects_key(keys, redirects);
 }
 
@@ -292,8 +292,8 @@ fn content_keys(
     keys.validated_string("body_absent", body_absent, "one exact text in quotes", check_text);
 }
 
-fn redirects_key(keys: &mut Keys<'_, '_>, slot: &mut Redirects) {
-    keys.text("redirects", slot, "\"same-host\", \"any\" or \"none\"");
+fn redirects_key(keys: &mut Keys<'_, '_>, slot: &mut Option<Redirects>) {
+    keys.text::<Redirects>("redirects", slot, "\"same-host\", \"any\" or \"none\"");
 }
 
 fn parse_request_body(text: &str) -> Result<Secret, String> {

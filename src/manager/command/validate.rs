@@ -140,7 +140,7 @@ pub(super) fn content_warnings(
             warnings.extend(missing_body_warning(rule, &fleet.base));
         }
     }
-    warnings.extend(fleet.credential_warnings());
+    warnings.extend(fleet.credential_warning());
     if opens_secrets {
         warnings.extend(tokens::file_warnings(fleet));
         warnings.extend(tokens::duplicate_warnings(

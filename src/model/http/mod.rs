@@ -24,11 +24,9 @@ const CREDENTIAL_HEADERS: [&str; 3] = ["authorization", "proxy-authorization", "
 
 words! {
     /// Which redirects a check follows.
-    #[derive(Default)]
     pub enum Redirects {
         /// Follow only redirects to the same host. The scheme, the port and a leading `www.` may
         /// differ.
-        #[default]
         SameHost = "same-host",
         Any = "any",
         None = "none",
@@ -95,7 +93,7 @@ pub struct HttpOptions {
     pub body_absent: Option<String>,
     pub json: Vec<JsonTest>,
     pub json_tests: Vec<JsonTest>,
-    pub redirects: Redirects,
+    pub redirects: Option<Redirects>,
 }
 
 /// Returns whether a header contains a credential. A target with such a header is assigned only to
@@ -105,8 +103,8 @@ pub fn is_credential(header: &HeaderTemplate) -> bool {
         || CREDENTIAL_HEADERS.iter().any(|name| header.name.eq_ignore_ascii_case(name))
 }
 
-/// An HTTP check, in the form in which an agent runs it. It has no TLS settings: for HTTPS, the
-/// handshake is a step in the target's script.
+/// An HTTP check, in the form in which an agent runs it. For HTTPS, the handshake is a step in
+/// the target's script.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpCheck {
     /// The web site's host name, if it differs from the host in the target's address.
@@ -128,7 +126,7 @@ pub struct HttpCheck {
     pub body_absent: Option<String>,
     pub json: Vec<JsonTest>,
     pub json_tests: Vec<JsonTest>,
-    pub redirects: Redirects,
+    pub redirects: Option<Redirects>,
     /// The reason that the check can't run, such as a missing variable. Every probe reports it
     /// without connecting.
     pub disabled: Option<String>,
@@ -149,7 +147,7 @@ impl Default for HttpCheck {
             body_absent: None,
             json: Vec::new(),
             json_tests: Vec::new(),
-            redirects: Redirects::default(),
+            redirects: None,
             disabled: None,
         }
     }
@@ -169,14 +167,7 @@ impl HttpCheck {
     pub fn follows_redirects(&self) -> bool {
         let expects_redirects = self.status.contains(&StatusPattern::Class(3))
             || (!self.status.is_empty() && self.status.iter().all(|status| status.is_redirect()));
-        self.redirects != Redirects::None && !expects_redirects
-    }
-
-    /// Returns whether the check succeeds only if it reaches the final page after all redirects. A
-    /// non-strict check also accepts a redirect to a login page, or to a location that the agent
-    /// can't reach.
-    pub fn is_strict(&self) -> bool {
-        !self.status.is_empty() || self.needs_body() || self.has_credentials
+        self.redirects != Some(Redirects::None) && !expects_redirects
     }
 
     /// Returns the value of a custom header.

@@ -1,7 +1,10 @@
 //! Applies the definition of a secret to an HTTP check.
 
 use super::HttpCheck;
-use crate::base::secret::{RequestPart, SecretHeader, is_plain_header, redactor_for};
+use crate::base::secret::{
+    RequestPart, SecretHeader, has_secret_parameter, is_plain_header, redactor_for,
+};
+use crate::base::text::redact::is_secret_name;
 
 impl HttpCheck {
     /// Returns whether a header's value is secret, so that only the target's own server may get it.
@@ -14,6 +17,12 @@ impl HttpCheck {
         self.has_credentials
             && self.secrets.is_empty()
             && self.headers.iter().all(|header| is_plain_header(&header.name))
+    }
+
+    /// Returns whether a header or a query parameter has the name of a secret, such as `X-Api-Key`.
+    pub fn has_named_secret(&self) -> bool {
+        self.headers.iter().any(|header| is_secret_name(&header.name))
+            || has_secret_parameter(&self.path)
     }
 
     /// Removes this check's secrets from text that a server sent. Call it before truncating.

@@ -49,15 +49,14 @@ pub struct StartTls {
     /// The server name to request and verify, or an empty string to accept any name. With
     /// [`CertRule::Trusted`], an empty name defaults to the target's host, if that is known.
     pub host: String,
-    pub cert: CertRule,
+    /// The rule that the user has set, if any.
+    pub cert: Option<CertRule>,
 }
 
 words! {
     /// How to treat a certificate that is expired, not yet valid, or issued for another name.
-    #[derive(Default)]
     pub enum CertRule {
         /// An invalid certificate produces a warning, but the target still counts as up.
-        #[default]
         Warn = "warn",
         /// An invalid certificate fails the probe.
         Required = "required",

@@ -25,7 +25,7 @@ mod signature;
 mod x509;
 
 pub use hello::{Client, Offer};
-pub use names::labels;
+pub use names::{is_issued_for, labels};
 pub use path::{CertPath, Chain};
 pub use refusal::is_refusal;
 pub use session::TlsSession;

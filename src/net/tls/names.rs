@@ -17,6 +17,13 @@ const MAIL_ATTRIBUTE: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 1];
 const TEXTS: [u8; 5] = [12, 19, 20, 22, 26];
 const WIDE_TEXT: u8 = 30;
 
+/// Returns whether curl would take a certificate to be for `host`. Unlike browsers, it still falls back
+/// on the common name.
+pub fn is_issued_for(certificate: &[u8], host: &str) -> bool {
+    let host = host.trim_end_matches('.');
+    X509::read(certificate).is_some_and(|it| it.is_for(host) || it.has_only_common_name(host))
+}
+
 /// Returns the Prometheus labels with which blackbox_exporter identifies a certificate.
 pub fn labels(certificate: &[u8]) -> Option<[(&'static str, String); 4]> {
     let own = X509::read(certificate)?;

@@ -121,6 +121,13 @@ impl<'a> X509<'a> {
         })
     }
 
+    /// Returns whether the certificate has no alternative names, but has `host` as its common name.
+    pub fn has_only_common_name(&self, host: &str) -> bool {
+        let mut subject = attributes(self.subject);
+        self.names().next().is_none()
+            && subject.any(|(id, (_, name))| id == COMMON_NAME && covers(name, host))
+    }
+
     pub fn issuer_text(&self) -> String {
         let named = |kind: &[u8]| attributes(self.issuer).find(|attribute| attribute.0 == kind);
         let name = named(ORGANISATION).or_else(|| named(COMMON_NAME));

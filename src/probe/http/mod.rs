@@ -17,10 +17,11 @@ mod unread_body;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::tcp::cert_default::is_website;
 use super::tcp::script_runner::{quoted, with_address};
 use super::tcp::{self, OpenConnection, io_failure};
 use super::{ProbeOutcome, ProbeRequest, start_sample};
-use crate::base::units::{HostPort, format_duration, format_size};
+use crate::base::units::{AddressFilter, HostPort, format_duration, format_size};
 use crate::model::http::HttpCheck;
 use crate::model::script::Script;
 use crate::model::{Failure, FailureKind, Mono, Sample, Target, Tls, micros};
@@ -67,7 +68,8 @@ pub fn probe_once(
     let mut note = None;
     if sample.ok() {
         let connected_us = sample.us;
-        let navigation = Navigation::new(target, check);
+        let mut navigation = Navigation::new(target, check);
+        navigation.is_website = is_website(resolver, target, sample.addr.as_deref());
         let mut chain = Chain { request, check, deadline, navigation, body: None };
         let verdict = chain.follow(&mut sample, &mut connection)?;
         sample.phases.matched = verdict.is_ok().then_some(sample.us - connected_us);
@@ -209,7 +211,12 @@ impl Chain<'_> {
 
         let now = clock::mono();
         let hop = self.hop_target(self.deadline.since(now));
-        let (hop_sample, next) = tcp::probe_once(resolver, reach, &hop, retries, now)?;
+        // A server on the internet must not be able to send the agent into its own network.
+        let hop_reach =
+            if self.navigation.has_left_website() { &reach.public_only() } else { reach };
+        let stakes = Some(self.navigation.stakes());
+        let (hop_sample, next) =
+            tcp::probe_with_stakes(resolver, hop_reach, &hop, retries, now, stakes)?;
         sample.us += hop_sample.us;
         sample.phases.tls = sample.phases.tls.or(hop_sample.phases.tls);
         *connection = next;
@@ -238,8 +245,11 @@ impl Chain<'_> {
         }
         let verdict = match failure.why {
             FailureKind::Unsupported => self.navigation.stop_at(Obstacle::UnsupportedTls, failure),
-            FailureKind::Local if self.is_forbidden(&hop.address) => {
+            FailureKind::Local if self.is_forbidden(&hop.address, reach) => {
                 self.navigation.stop_at(Obstacle::Forbidden, failure)
+            }
+            FailureKind::Local if self.is_forbidden(&hop.address, hop_reach) => {
+                self.navigation.stop_at(Obstacle::PrivateAddress, failure)
             }
             // The earlier requests in the redirect chain used up the probe's time. Report a
             // timeout, even if this connection failed with a local or DNS error.
@@ -263,9 +273,9 @@ impl Chain<'_> {
         hop
     }
 
-    /// Returns whether all resolved addresses of a host are forbidden to this agent.
-    fn is_forbidden(&self, address: &HostPort) -> bool {
-        let ProbeRequest { resolver, reach, target, .. } = self.request;
+    /// Returns whether all resolved addresses of a host are outside `reach`.
+    fn is_forbidden(&self, address: &HostPort, reach: &AddressFilter) -> bool {
+        let ProbeRequest { resolver, target, .. } = self.request;
         let addrs = resolver.resolve(address, clock::mono()).unwrap_or_default();
         let mut usable = addrs.iter().filter(|addr| target.family.includes(addr.ip()));
         !addrs.is_empty() && usable.all(|addr| reach.denial_reason(addr.ip()).is_some())

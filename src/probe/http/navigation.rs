@@ -10,13 +10,16 @@ use super::cookies::CookieJar;
 use crate::base::keyword::words;
 use crate::base::secret::SecretHeader;
 use crate::base::text::truncate;
-use crate::base::units::{Host, HostPort, HttpUrl, JoinError, percent_decode_leniently};
+use crate::base::units::{
+    AddressScope, Host, HostPort, HttpUrl, JoinError, percent_decode_leniently,
+};
 use crate::model::http::{HttpCheck, Redirects, StatusPattern};
 use crate::model::script::{StartTls, Step};
 use crate::model::{Failure, FailureKind, Target, Wall};
 use crate::net::http::exchange::ClientRequest;
 use crate::net::http::message::Headers;
 use crate::net::http::reply::describe_status;
+use crate::probe::tcp::cert_default::Stakes;
 
 pub(super) const REDIRECTS_MAX: usize = 10;
 /// Maximum length of a URL in a failure message, which leaves room for the rest of the text.
@@ -41,6 +44,7 @@ words! {
     /// A reason why the agent can't follow a redirect, even though the web server may be healthy.
     pub(super) enum Obstacle {
         OtherHost = "it leads to another host (see \"redirects\")",
+        PrivateAddress = "it leads to a private address",
         OtherProtocol = "it leads to another protocol",
         Forbidden = "--allow or --deny forbids that address",
         UnsupportedTls = "the agent does not support that server's TLS",
@@ -60,6 +64,8 @@ struct SentRequest {
 pub(super) struct Navigation<'a> {
     target: &'a Target,
     check: &'a HttpCheck,
+    /// Whether the target is a website, as opposed to a device.
+    pub(super) is_website: bool,
     start: HttpUrl,
     /// The URL that the latest redirect pointed to, or `None` if there has been no redirect.
     redirected: Option<HttpUrl>,
@@ -85,6 +91,7 @@ impl<'a> Navigation<'a> {
         Navigation {
             target,
             check,
+            is_website: false,
             start,
             redirected: None,
             is_rewritten: false,
@@ -103,6 +110,37 @@ impl<'a> Navigation<'a> {
         let address = &self.target.address.host;
         let server_name = self.check.server_name.as_deref().map_or(address.clone(), Host::from);
         [address.clone(), server_name, self.start.address.host.clone()]
+    }
+
+    fn is_own_site(&self, url: &HttpUrl) -> bool {
+        self.own_names().iter().any(|name| is_same_site(name, &url.address.host))
+    }
+
+    /// Returns whether the default rules decide which redirects are followed.
+    fn has_default_redirects(&self) -> bool {
+        self.check.redirects.is_none() && self.target.has_client_defaults
+    }
+
+    /// Returns whether the default rules have led from a website to another host.
+    pub(super) fn has_left_website(&self) -> bool {
+        self.has_default_redirects() && !self.is_own_site(self.url())
+    }
+
+    /// Returns whether the check succeeds only if it reaches the final page after all redirects. A
+    /// check that isn't strict also accepts a redirect to a login page, or to a location that the agent
+    /// can't reach.
+    fn is_strict(&self) -> bool {
+        !self.check.status.is_empty() || self.check.needs_body() || self.target.sends_credentials()
+    }
+
+    /// Returns what depends on the certificate of the current URL's server.
+    pub(super) fn stakes(&self) -> Stakes {
+        // A redirect often repeats the query, and any token in it.
+        let path = &*self.url().target;
+        let sends_credentials = self.target.sends_credentials()
+            && (self.may_send_secrets() || self.has_body() || self.check.redact(path) != path);
+        let risks_credentials = sends_credentials && !self.endpoint().host.is_local();
+        Stakes { is_website: self.is_website, risks_credentials }
     }
 
     /// Returns the host and port to connect to for the current URL.
@@ -142,7 +180,7 @@ impl<'a> Navigation<'a> {
         }
         let mut tls = match self.target.script.steps.first() {
             Some(Step::Tls(tls)) => tls.clone(),
-            _ => StartTls::default(),
+            _ => StartTls { host: String::new(), cert: self.target.redirect_cert },
         };
         if !self.start.is_secure || !is_same_host(&url.address.host, &self.start.address.host) {
             tls.host = match &url.address.host {
@@ -270,7 +308,15 @@ impl<'a> Navigation<'a> {
             _ => status == 303,
         };
 
-        let is_own_site = self.own_names().iter().any(|name| is_same_site(name, &url.address.host));
+        let is_own_site = self.is_own_site(&url);
+        if !is_own_site && self.has_default_redirects() && self.is_dead_end(&url.address) {
+            let text = format!(
+                "{}: it redirects to {}, which its users can't reach",
+                describe_status(status),
+                self.describe_url(&url)
+            );
+            return Next::Finish(Err(mismatch(text)));
+        }
         let is_downgrade = from.is_secure && !url.is_secure;
         if self.has_body() && (!is_own_site || is_downgrade) {
             let text = format!(
@@ -281,7 +327,9 @@ impl<'a> Navigation<'a> {
             );
             return Next::Finish(Err(Failure { why: FailureKind::Unsupported, text }));
         }
-        if !is_own_site && self.check.redirects != Redirects::Any {
+        let may_leave = self.check.redirects == Some(Redirects::Any)
+            || (self.has_default_redirects() && self.is_website && !self.is_strict());
+        if !is_own_site && !may_leave {
             let destination = format!(" to {}", self.describe_url(&url));
             return Next::Finish(self.refuse(status, &destination, Obstacle::OtherHost));
         }
@@ -297,6 +345,14 @@ impl<'a> Navigation<'a> {
         Next::Finish(Err(mismatch(format!("{problem} at {}", self.describe_url(self.url())))))
     }
 
+    /// Returns whether `address` is written in a form that can't work for the target's users: as their
+    /// own computer, or as a private address if they come from the internet.
+    fn is_dead_end(&self, address: &HostPort) -> bool {
+        let is_private = address.literal().is_some_and(|addr| !AddressScope::is_public(addr.ip()));
+        (is_private && self.is_website)
+            || (is_clients_own(address) && !is_clients_own(&self.target.address))
+    }
+
     fn sent_request(&self) -> SentRequest {
         let url = self.url().clone();
         let cookies = self.cookies.pairs_for(&url);
@@ -308,7 +364,7 @@ impl<'a> Navigation<'a> {
     /// check passes with a note.
     fn refuse(&self, status: u16, destination: &str, obstacle: Obstacle) -> Verdict {
         let text = describe_unfollowed(destination, obstacle);
-        if self.check.is_strict() {
+        if self.is_strict() {
             return Err(mismatch(format!("{}: {text}", describe_status(status))));
         }
         Ok(Some(text))
@@ -323,7 +379,7 @@ impl<'a> Navigation<'a> {
     /// to the current URL. A strict check, which must reach the final page, fails with `failure`.
     /// Any other check succeeds, with a note that the redirect was not followed.
     pub(super) fn stop_at(&self, obstacle: Obstacle, failure: Failure) -> Verdict {
-        if self.check.is_strict() {
+        if self.is_strict() {
             return Err(self.explain(failure));
         }
         let destination = format!(" to {}", self.describe_url(self.url()));
@@ -337,7 +393,7 @@ impl<'a> Navigation<'a> {
             return Ok(None);
         }
         let mut failure = self.explain(mismatch(describe_status(status)));
-        if self.is_login(status) && !self.check.is_strict() {
+        if self.is_login(status) && !self.is_strict() {
             return Ok(Some(format!("{}, which is taken for a login", failure.text)));
         }
         if !self.check.status.is_empty() {
@@ -357,10 +413,13 @@ impl<'a> Navigation<'a> {
     }
 
     /// Returns whether a redirect has led to a login. A 403 counts only on another page, because a
-    /// site that refuses everybody also redirects to HTTPS, or adds a final slash.
+    /// site that refuses everybody also redirects to HTTPS, or adds a final slash. On somebody else's
+    /// host, a filter for bots counts too.
     fn is_login(&self, status: u16) -> bool {
         let Some(url) = &self.redirected else { return false };
-        status == 401 || (status == 403 && page(url) != page(&self.start))
+        status == 401
+            || (status == 403 && page(url) != page(&self.start))
+            || (matches!(status, 403 | 429) && self.has_left_website())
     }
 
     /// Like [`Navigation::explain`], but for a failed check of the response body. If the response
@@ -402,6 +461,11 @@ impl<'a> Navigation<'a> {
 
 fn mismatch(text: String) -> Failure {
     Failure { why: FailureKind::Mismatch, text }
+}
+
+/// Returns whether `address` leads each client to itself, as `localhost` and `0.0.0.0` do.
+fn is_clients_own(address: &HostPort) -> bool {
+    address.is_loopback() || address.literal().is_some_and(|addr| addr.ip().is_unspecified())
 }
 
 fn describe_unfollowed(destination: &str, obstacle: Obstacle) -> String {
@@ -602,6 +666,8 @@ mod tests {
             ("", Next::Finish(Ok(Some(note.to_string())))),
             (r#""headers": {"X-Probe": "1"}"#, Next::Finish(Ok(Some(note.to_string())))),
             (r#""status": 200"#, Next::Finish(down.clone())),
+            (r#""headers": {"X-Api-Key": "k3y7"}"#, Next::Finish(down.clone())),
+            (r#""path": "/?apikey=k3y7""#, Next::Finish(down.clone())),
             (r#""body_absent": "x""#, Next::Finish(down.clone())),
             (r#""headers": {"X-Probe": "${TOKEN}"}"#, Next::Finish(down.clone())),
             (r#""status": 200, "redirects": "any""#, Next::Follow),
@@ -612,6 +678,74 @@ mod tests {
             assert_eq!(navigation.endpoint().to_string(), "shop.example:443");
             let next = redirect(&mut navigation, 302, "//sso.example/login;id=1?token=2");
             assert_eq!(next, expected, "{options}");
+        }
+    }
+
+    #[test]
+    fn by_default_only_a_website_is_followed_to_another_host() {
+        let (website, device, own) = ("shop.example:80", "192.168.1.7:80", "127.0.0.1:80");
+        let same_host = r#""redirects": "same-host""#;
+        for (address, options, location, expected) in [
+            (website, "", "//new.example/", "followed"),
+            (website, r#""headers": {"X-Id": "1"}"#, "//203.0.113.7/", "followed"),
+            (website, r#""headers": {"X-Api-Key": "k"}"#, "//new.example/", "down"),
+            (website, r#""body": "x""#, "//new.example/", "down"),
+            (website, same_host, "//new.example/", "up"),
+            (website, "", "//10.0.0.5:8080/", "down"),
+            (website, "", "//localhost:3000/", "down"),
+            (website, same_host, "//localhost:3000/", "up"),
+            (website, r#""redirects": "any""#, "//10.0.0.5/", "followed"),
+            (device, "", "//router.example/", "up"),
+            (device, "", "//192.168.1.8/", "up"),
+            (device, "", "//localhost:3000/", "down"),
+            (device, "", "//[::1]/", "down"),
+            (device, "", "//0.0.0.0:3000/", "down"),
+            (own, "", "//localhost/", "up"),
+        ] {
+            let target = target(address, "", options);
+            let mut navigation = Navigation::new(&target, check_of(&target));
+            navigation.is_website = address == website;
+            let found = match redirect(&mut navigation, 302, location) {
+                Next::Follow => "followed",
+                Next::Finish(Ok(_)) => "up",
+                Next::Finish(Err(_)) => "down",
+            };
+            assert_eq!(found, expected, "{address} {options} {location}");
+        }
+    }
+
+    #[test]
+    fn another_host_may_refuse_a_websites_probe_but_not_fail() {
+        for (location, passing) in [("//new.example/", &[401, 403, 429][..]), ("/", &[401])] {
+            let target = target("shop.example:80", "", r#""path": "/?a""#);
+            let mut navigation = Navigation::new(&target, check_of(&target));
+            navigation.is_website = true;
+            assert_eq!(redirect(&mut navigation, 302, location), Next::Follow);
+            for status in [401, 403, 404, 429, 503] {
+                let is_up = navigation.evaluate_status(status).is_ok();
+                assert_eq!(is_up, passing.contains(&status), "{location} {status}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_redirect_risks_credentials_only_where_they_are_sent() {
+        for (address, options, location, expected) in [
+            ("shop.example:80", r#""user": "me""#, "https://shop.example/", true),
+            ("shop.example:80", r#""user": "me""#, "https://www.shop.example/", false),
+            (
+                "shop.example:80",
+                r#""path": "/?token=k3y7""#,
+                "//www.shop.example/?token=k3y7",
+                true,
+            ),
+            ("shop.example:80", "", "https://shop.example/", false),
+            ("nas.lan:80", r#""user": "me""#, "https://nas.lan/", false),
+        ] {
+            let target = target(address, "", options);
+            let mut navigation = Navigation::new(&target, check_of(&target));
+            assert_eq!(redirect(&mut navigation, 302, location), Next::Follow);
+            assert_eq!(navigation.stakes().risks_credentials, expected, "{options} {location}");
         }
     }
 

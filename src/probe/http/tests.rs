@@ -249,14 +249,22 @@ fn a_redirect_to_tls_is_checked_and_records_the_handshake() {
     let secure_port = serve(move |stream| {
         let mut session = server::serve(stream, &[]).unwrap();
         seen.lock().unwrap().extend(session.heard().unwrap());
-        session.say(b"HTTP/1.1 503 Busy\r\n\r\n").unwrap();
+        // The client may have left without a request.
+        let _ = session.say(b"HTTP/1.1 503 Busy\r\n\r\n");
     });
     let options = format!(r#""path": "/go;to=https://site.test:{secure_port}/a", "user": "me""#);
-    let outcome = probe(&target(&format!("site.test:{}", serve(site)), "", &options));
+    let address = format!("site.test:{}", serve(site));
+    let outcome = probe(&target(&address, r#""cert": "warn","#, &options));
     assert!(outcome.sample.tls.is_some() && outcome.sample.phases.tls.is_some());
     assert!(describe(outcome).starts_with("mismatch: 503 Service Unavailable after a redirect"));
     let request = String::from_utf8(requests.lock().unwrap().clone()).unwrap();
     assert!(request.starts_with("GET /a ") && request.contains("Authorization"), "{request}");
+
+    let by_default = describe(probe(&target(&address, "", &options)));
+    assert!(
+        by_default.starts_with("unsupported: ") && by_default.contains("no credentials were sent")
+    );
+    assert_eq!(*requests.lock().unwrap(), request.as_bytes());
 }
 
 #[test]

@@ -7,6 +7,7 @@
 //! has touched. The steps that follow the first attempt are therefore separate functions that are
 //! never inlined.
 
+pub mod cert_default;
 pub(crate) mod interactive;
 pub(crate) mod legacy_tls;
 pub(crate) mod open_connection;
@@ -22,14 +23,16 @@ pub(crate) use open_connection::OpenConnection;
 use super::{ProbeRequest, start_sample};
 use crate::base::units::AddressFilter;
 use crate::model::script::{CertRule, SCRIPT_TIMEOUT, StartTls, Step};
-use crate::model::{CheckKind, Failure, FailureKind, Mono, Sample, Target, Want, micros};
+use crate::model::{CheckKind, Failure, FailureKind, Mono, Sample, Target, Tls, Want, micros};
 use crate::net::connection::evaluate_tls;
 use crate::net::dial::{dial, failure_kind_of};
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
-use crate::net::tls::Offer;
+use crate::net::tls::{Offer, is_issued_for};
 use crate::probe::tcp::script_runner::{RunnerStep, ScriptError, ScriptRunner};
 use crate::sys::clock;
+use crate::sys::files::ca_store::CaStore;
+use cert_default::Stakes;
 use open_connection::close_unused;
 
 /// The connect timeout for a target that runs a script and uses the default `SCRIPT_TIMEOUT`. It is
@@ -147,7 +150,20 @@ pub(crate) fn probe_once(
     retries: u32,
     due: Mono,
 ) -> Result<(Sample, Option<OpenConnection>), String> {
-    let probe = Probe { resolver, reach, target, due, started: clock::mono() };
+    probe_with_stakes(resolver, reach, target, retries, due, None)
+}
+
+/// Like [`probe_once`]. If `target` only stands for a server to which a check was redirected, `stakes`
+/// are those of that check.
+pub(super) fn probe_with_stakes(
+    resolver: &Resolver,
+    reach: &AddressFilter,
+    target: &Target,
+    retries: u32,
+    due: Mono,
+    stakes: Option<Stakes>,
+) -> Probed {
+    let probe = Probe { resolver, reach, target, stakes, due, started: clock::mono() };
     let offer = legacy_tls::first_offer(target);
     retry_with_all_ciphers(probe.attempt(retries, offer), &probe, offer)
 }
@@ -188,6 +204,8 @@ struct Probe<'a> {
     resolver: &'a Resolver,
     reach: &'a AddressFilter,
     target: &'a Target,
+    /// What depends on the certificate, if that doesn't follow from `target`.
+    stakes: Option<Stakes>,
     due: Mono,
     /// The start of the probe, from which the target's timeout is measured.
     started: Mono,
@@ -220,7 +238,7 @@ impl Probe<'_> {
         if target.address.literal().is_none() {
             sample.addr = dialled.addr.map(Box::new);
         }
-        let (connection, failure) = check(dialled.outcome, target, offer, deadline, &mut sample);
+        let (connection, failure) = check(dialled.outcome, self, offer, deadline, &mut sample);
         sample.us = micros(clock::mono().since(began).saturating_sub(dialled.paused));
         sample.failure = failure;
 
@@ -244,11 +262,12 @@ fn connect_timeout(target: &Target) -> Duration {
 /// Returns the connection if one was established, and the failure if the check failed.
 fn check(
     outcome: Result<TimedStream, Failure>,
-    target: &Target,
+    probe: &Probe<'_>,
     offer: Offer,
     deadline: Mono,
     sample: &mut Sample,
 ) -> (Option<Connection>, Option<Failure>) {
+    let target = probe.target;
     let mut connection = match outcome {
         Err(failure) if is_expected(target.want, failure.why) => return (None, None),
         Err(failure) => return (None, Some(failure)),
@@ -260,7 +279,7 @@ fn check(
     let address = &target.address;
     let failure = match target.want {
         Want::Open if target.script.steps.is_empty() => None,
-        Want::Open => run_script(&mut connection, target, deadline, sample)
+        Want::Open => run_script(&mut connection, probe, deadline, sample)
             .err()
             .map(|error| error.with_address(address)),
         want => {
@@ -285,10 +304,11 @@ fn is_expected(want: Want, kind: FailureKind) -> bool {
 #[inline(never)]
 fn run_script(
     connection: &mut Connection,
-    target: &Target,
+    probe: &Probe<'_>,
     deadline: Mono,
     sample: &mut Sample,
 ) -> Result<(), ScriptError> {
+    let Probe { resolver, target, .. } = *probe;
     // When the connection was established or the TLS handshake ended. Later phases are measured
     // from this time.
     let mut established = clock::mono();
@@ -306,9 +326,11 @@ fn run_script(
             RunnerStep::Send(bytes) => send(connection, &mut runner, bytes)?,
             RunnerStep::Tls(step) => {
                 let began = clock::mono();
-                let must_verify = step.cert == CertRule::Trusted;
-                let (details, handshake) =
-                    connection.start_tls(&tls_host(target, step), must_verify);
+                let stakes = (step.cert.is_none() && target.has_client_defaults).then(|| {
+                    let connected = sample.addr.as_deref();
+                    probe.stakes.unwrap_or_else(|| Stakes::of(resolver, target, connected))
+                });
+                let (details, handshake) = start_tls(connection, target, step, stakes);
                 established = clock::mono();
                 sample.phases.tls = Some(micros(established.since(began)));
                 sample.tls = details.map(Box::new);
@@ -319,15 +341,24 @@ fn run_script(
                 let is_last = target.kind == CheckKind::Tcp
                     && runner.next(established) == Ok(RunnerStep::Done);
                 let details = sample.tls.as_deref();
-                if let Err(mut failure) = evaluate_tls(details, handshake, step.cert, is_last) {
+                let certificate = details.and_then(|details| details.certificate.as_ref());
+                let is_for_host = is_issued_for(&connection.certificate, &site_name(target, step));
+                if let Some((stakes, certificate)) = stakes.zip(certificate) {
+                    stakes.check_validity(certificate, is_for_host)?;
+                }
+                let rule = step.cert.unwrap_or(CertRule::Warn);
+                if let Err(mut failure) = evaluate_tls(details, handshake, rule, is_last) {
                     // STARTTLS needs its script, and verification needs the whole handshake.
-                    let works_without_script = !must_verify
+                    let works_without_script = rule != CertRule::Trusted
                         && matches!(target.script.steps.first(), Some(Step::Tls(_)))
-                        && details.is_some_and(|details| details.certificate.is_some());
+                        && certificate.is_some();
                     if works_without_script && failure.why == FailureKind::Unsupported {
                         failure.text += "; to check only its certificate, set script= tls=true";
                     }
                     return Err(failure.into());
+                }
+                if let Some(stakes) = stakes {
+                    stakes.check_identity(certificate, is_for_host)?;
                 }
             }
             RunnerStep::Read { until } => {
@@ -343,13 +374,29 @@ fn run_script(
     Ok(())
 }
 
-/// Returns the host that the certificate must match, or an empty string if any host is accepted.
-fn tls_host(target: &Target, step: &StartTls) -> String {
+/// Carries out the handshake of a TLS step. `stakes` is `None` unless the default rules apply.
+fn start_tls(
+    connection: &mut Connection,
+    target: &Target,
+    step: &StartTls,
+    stakes: Option<Stakes>,
+) -> (Option<Tls>, io::Result<()>) {
+    if step.cert != Some(CertRule::Trusted) {
+        connection.ca_store = CaStore::WithSystem;
+        connection.start_tls(&step.host, stakes.is_some_and(Stakes::needs_proof))
+    } else if target.address.literal().is_some() {
+        connection.start_tls(&site_name(target, step), true)
+    } else {
+        connection.start_tls(&step.host, true)
+    }
+}
+
+/// Returns the name or IP address for which the server's certificate should have been issued.
+fn site_name(target: &Target, step: &StartTls) -> String {
     match target.address.literal() {
-        Some(addr) if step.host.is_empty() && step.cert == CertRule::Trusted => {
-            addr.ip().to_string()
-        }
-        _ => step.host.clone(),
+        _ if !step.host.is_empty() => step.host.clone(),
+        Some(addr) => addr.ip().to_string(),
+        None => target.address.host.to_string(),
     }
 }
 

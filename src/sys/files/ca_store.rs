@@ -38,38 +38,61 @@ const FILE_BYTES_MAX: u64 = 8 << 20;
 /// The root certificates in the Windows registry, which are read once per process.
 static WINDOWS_ROOTS: LazyLock<Vec<Vec<u8>>> = LazyLock::new(windows_roots::load);
 
-/// Returns the CA certificates that the system stores outside of files. The list is empty except on
-/// Windows.
-pub fn system_roots() -> &'static [Vec<u8>] {
-    if cfg!(windows) { &WINDOWS_ROOTS } else { &[] }
+/// Which CAs are trusted if `SSL_CERT_FILE` or `SSL_CERT_DIR` is set.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CaStore {
+    /// Only those that the variables name.
+    Configured,
+    /// Also the system's, unless `SSL_CERT_DIR` is set, even to nothing. This is what curl does.
+    WithSystem,
 }
 
-/// Returns the CA files and directories with their modification times. The list is empty if the
-/// host has no trust store.
-pub fn trust_store_paths() -> Vec<(PathBuf, Option<SystemTime>)> {
-    let mut paths = Vec::from_iter(non_empty_var("SSL_CERT_FILE").map(PathBuf::from));
-    if let Some(directories) = non_empty_var("SSL_CERT_DIR") {
-        paths.extend(env::split_paths(&directories));
+impl CaStore {
+    fn includes_system(self) -> bool {
+        overriding_variable().is_none()
+            || (self == CaStore::WithSystem && env::var_os("SSL_CERT_DIR").is_none())
     }
-    if paths.is_empty() && cfg!(unix) {
-        paths.extend(CA_BUNDLES.iter().map(PathBuf::from).find(|file| file.exists()));
-    }
-    paths.into_iter().map(|path| (path.clone(), modified(&path))).collect()
-}
 
-/// If an environment variable keeps the system's CAs from being trusted, says so, with the remedy.
-pub fn describe_override() -> Option<String> {
-    let variable =
-        ["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().find(|name| non_empty_var(name).is_some())?;
-    let bundle = CA_BUNDLES.iter().map(Path::new).find(|file| cfg!(unix) && file.exists());
-    let remedy = match bundle.zip(bundle.and_then(Path::parent)) {
-        Some((file, dir)) if trust_store_paths().iter().any(|(it, _)| it == file || it == dir) => {
-            return None;
+    /// Returns the CA certificates that are stored outside of files. The list is empty except on
+    /// Windows.
+    pub fn registry_roots(self) -> &'static [Vec<u8>] {
+        if cfg!(windows) && self.includes_system() { &WINDOWS_ROOTS } else { &[] }
+    }
+
+    /// Returns the CA files and directories with their modification times. The list is empty if the
+    /// host has no trust store.
+    pub fn paths(self) -> Vec<(PathBuf, Option<SystemTime>)> {
+        let mut paths = Vec::from_iter(non_empty_var("SSL_CERT_FILE").map(PathBuf::from));
+        if let Some(directories) = non_empty_var("SSL_CERT_DIR") {
+            paths.extend(env::split_paths(&directories));
         }
-        Some((_, dir)) => format!("add {} to SSL_CERT_DIR", dir.display()),
-        None => "add the public CAs there".to_string(),
-    };
-    Some(format!("{variable} replaces the system's CAs: to trust both, {remedy}"))
+        if self.includes_system() {
+            paths.extend(system_bundle().map(PathBuf::from));
+        }
+        paths.into_iter().map(|path| (path.clone(), modified(&path))).collect()
+    }
+
+    /// If an environment variable keeps the system's CAs from being trusted, says so, with the remedy.
+    pub fn describe_override(self) -> Option<String> {
+        let variable = overriding_variable().filter(|_| !self.includes_system())?;
+        let bundle = system_bundle();
+        let remedy = match bundle.zip(bundle.and_then(Path::parent)) {
+            Some((file, dir)) if self.paths().iter().any(|(it, _)| it == file || it == dir) => {
+                return None;
+            }
+            Some((_, dir)) => format!("add {} to SSL_CERT_DIR", dir.display()),
+            None => "add the public CAs there".to_string(),
+        };
+        Some(format!("{variable} replaces the system's CAs: to trust both, {remedy}"))
+    }
+}
+
+fn overriding_variable() -> Option<&'static str> {
+    ["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().find(|name| non_empty_var(name).is_some())
+}
+
+fn system_bundle() -> Option<&'static Path> {
+    CA_BUNDLES.iter().map(Path::new).find(|file| cfg!(unix) && file.exists())
 }
 
 fn non_empty_var(name: &str) -> Option<OsString> {
@@ -89,7 +112,7 @@ fn modified(path: &Path) -> Option<SystemTime> {
 /// Fails if a file cannot be opened for another reason, such as running out of file descriptors.
 pub fn load_ca_certificates(
     paths: &[PathBuf],
-    wanted: impl Fn(&[u8]) -> bool,
+    mut wanted: impl FnMut(&[u8]) -> bool,
 ) -> io::Result<Vec<Vec<u8>>> {
     let files = paths.iter().flat_map(|path| match fs::read_dir(path) {
         Ok(entries) => entries.flatten().map(|entry| entry.path()).collect(),

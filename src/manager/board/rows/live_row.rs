@@ -349,6 +349,7 @@ impl LiveRow {
         let presented = sample.tls.as_ref().map(|tls| tls.certificate.as_ref());
         let is_plain = sample.succeeded_without_tls() && !self.target.script.has_tls();
         if is_plain || presented == Some(None) {
+            self.trust.record_result(sample, at);
             return self.forget_certificate();
         }
         if let (Some(known), Some(new)) = (self.certificate.as_deref(), presented.flatten()) {
@@ -357,8 +358,8 @@ impl LiveRow {
         if let Some(certificate) = presented.flatten() {
             self.trust.record_shown(certificate, at);
         }
-        if sample.ok() {
-            self.trust.record_success();
+        if self.trust.record_result(sample, at) {
+            self.mark_changed();
         }
         let standing = self.rotation.standing(sample.at).or(presented.flatten());
         if let Some(new) = standing.filter(|new| Some(*new) != self.certificate.as_deref()) {

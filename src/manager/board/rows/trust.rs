@@ -1,4 +1,4 @@
-//! Notices when a certificate that used to be trusted no longer is.
+//! Notices when a certificate that used to be trusted no longer is, and when a check refuses one.
 //!
 //! Many devices have always had a self-signed certificate, so only the change is a problem. And one agent
 //! may be behind a portal or a proxy, so the change counts only if no other agent still trusts the server.
@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::{LiveRow, Rows};
 use crate::base::json::object_fields;
 use crate::manager::evaluate::layout::TargetNo;
-use crate::model::{Certificate, Trust, Wall};
+use crate::model::{Certificate, Failure, FailureDetail, Sample, Trust, Wall};
 
 /// How far a record's time may move when it is replayed with a newer estimate of the agent's clock.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(3);
@@ -22,10 +22,12 @@ pub struct TrustHistory {
     shown_at: Option<Wall>,
     first_trusted_at: Option<Wall>,
     distrusted_since: Option<Wall>,
+    /// When a probe first failed because of the certificate, if none has succeeded since.
+    refused_since: Option<Wall>,
 }
 
-times!(TrustHistory: moved_at, shown_at, first_trusted_at, distrusted_since);
-object_fields!(TrustHistory: first_trusted_at, distrusted_since; moved_at, shown_at);
+times!(TrustHistory: moved_at, shown_at, first_trusted_at, distrusted_since, refused_since);
+object_fields!(TrustHistory: first_trusted_at, distrusted_since; moved_at, shown_at, refused_since);
 
 impl TrustHistory {
     pub(super) fn set_moved_at(&mut self, moved_at: Option<Wall>) {
@@ -43,11 +45,19 @@ impl TrustHistory {
         self.shown_at = is_trusted.then_some(at);
     }
 
-    pub(super) fn record_success(&mut self) {
+    /// Records the result of a probe. Returns whether it has ended the refusal of a certificate.
+    pub(super) fn record_result(&mut self, sample: &Sample, at: Wall) -> bool {
+        if let Some(Failure { why, text }) = &sample.failure {
+            if FailureDetail::decode(*why, text) == Some(FailureDetail::Certificate) {
+                self.refused_since.get_or_insert(at);
+            }
+            return false;
+        }
         let shown_at = self.shown_at.take();
         if !self.was_trusted() {
             self.first_trusted_at = shown_at;
         }
+        self.refused_since.take().is_some()
     }
 
     /// Records the certificate that stands for the row from `at` on.
@@ -93,6 +103,22 @@ impl Rows {
                 && (self.timeline(row).responds() || self[row].last_success_at > Some(since))
         });
         (!is_contradicted).then_some(certificate)
+    }
+
+    /// Returns whether `target` is down because of its certificate, or the next probes may find that it is.
+    pub fn fails_for_certificate(&self, target: TargetNo, now: Wall) -> bool {
+        let rows = self.views_of(target);
+        let refused_since = rows.clone().filter_map(|row| row.trust.refused_since).min();
+        if refused_since.is_some() && self.is_responding(target) == Some(false) {
+            return true;
+        }
+        let lapsing = self.certificate(target).filter(|it| it.trust == Some(Trust::Trusted));
+        let expired_at = lapsing.map(|it| it.until).filter(|until| *until <= now);
+        let is_probed = self.is_responding(target) == Some(true);
+        let Some(since) = refused_since.or(expired_at.filter(|_| is_probed)) else { return false };
+        // An agent that succeeds although another refuses, or after the expiry, keeps the target up.
+        let mut accepting = rows.filter(|row| row.trust.refused_since.is_none());
+        accepting.all(|row| row.last_success_at < Some(since))
     }
 
     /// Returns whether any agent's current distrust had begun by the time `at`.

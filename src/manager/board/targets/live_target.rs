@@ -1,6 +1,6 @@
 //! Follows the conditions of a target and its certificate, as far as the gate lets them change.
 //!
-//! A certificate is a separate subject, and never affects whether its target is up. A new outage is
+//! A certificate is a separate subject, unless the target is down because of it. A new outage is
 //! held back briefly while the evidence is [uncertain](super::certainty).
 //!
 //! The event log has all of those changes. Receivers get fewer, because the [`Steadiness`] holds repeats.
@@ -204,6 +204,11 @@ impl LiveTarget {
         now: Wall,
         evaluation: &mut Evaluation,
     ) {
+        if rows.fails_for_certificate(target, now) {
+            // The outage says it all. Until there is one, any agent's next success may prevent it.
+            evaluation.is_unsettled |= rows.is_responding(target) == Some(true);
+            return;
+        }
         self.follow_expiry(rows, target, now);
         let condition = self.certificate_condition(rows, target, now);
         let subject = Subject::Certificate(self.name.clone());

@@ -4,7 +4,7 @@ use super::*;
 use crate::model::alert::Subject;
 use crate::model::stats::RecentStats;
 use crate::model::wording::Problem;
-use crate::model::{Certificate, Flaw, Tls};
+use crate::model::{Certificate, Failure, FailureKind, Flaw, Tls, Trust};
 
 const DAY: u64 = 86_400;
 
@@ -50,6 +50,40 @@ fn events_warn_of_a_certificate_that_ends_soon() {
     assert_eq!(shows(&mut play, end + DAY, end, Some(Flaw::Expired)), [""; 0]);
     let renewed = shows(&mut play, end + DAY + 10, end + 99 * DAY, None);
     assert_eq!(renewed, ["certificate of web is valid until 11 May 1970"]);
+}
+
+#[test]
+fn the_expiry_of_a_trusted_certificate_is_announced_only_if_the_check_survives_it() {
+    for is_refused in [true, false] {
+        let mut play = Play::new(&["a"], &["web"], MAJORITY);
+        let mut events = Vec::new();
+        for second in (DAY - 25..DAY + 60).step_by(10) {
+            let has_expired = second > DAY;
+            let certificate = Some(Certificate {
+                until: at(DAY),
+                from: None,
+                issuer: "CA".to_string(),
+                flaw: has_expired.then_some(Flaw::Expired),
+                trust: Some(Trust::Trusted),
+                redirect: None,
+            });
+            play.seq += 1;
+            let mut record = record(play.seq, second, "web", 1_000, None);
+            let Body::Result(sample) = &mut record.body else { unreachable!() };
+            let tls = Tls { version: String::new(), cipher: String::new(), certificate };
+            sample.tls = Some(Box::new(tls));
+            let text = "web:443: its certificate has expired".to_string();
+            let failure = Failure { why: FailureKind::Mismatch, text };
+            sample.failure = Some(failure).filter(|_| has_expired && is_refused);
+            play.board.record(&name("a"), E, &record, |at| at, at(second));
+            play.settle(second);
+            play.settle(second + 7);
+            events.extend(play.announced());
+        }
+        let has = |start: &str| events.iter().any(|event| event.starts_with(start));
+        assert_eq!(has("certificate of web has expired"), !is_refused, "{events:?}");
+        assert_eq!(has("web down"), is_refused, "{events:?}");
+    }
 }
 
 #[test]

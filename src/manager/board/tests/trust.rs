@@ -7,14 +7,14 @@ const LOST: &str = "certificate of web is no longer trusted, because it is self-
 
 /// Plays a word every ten seconds, with a letter for each agent: `t` is trusted, `e` also expires soon, `p`
 /// is trusted for another name, `s` is self-signed, `i` lacks its intermediate, `n` finds no root store,
-/// `f` is trusted in a failed probe, `=` is a success that omits the unchanged certificate, and `.` is no
+/// `f` is trusted in a failed probe, `S` is self-signed and refused, `c` is a refused connection, `=` is a success that omits the unchanged certificate, and `.` is no
 /// result. Returns the events about the certificate.
 fn shows(play: &mut Play, from: u64, words: &str) -> Vec<String> {
     for (second, word) in (from..).step_by(10).zip(words.split(' ')) {
         for (agent, letter) in ["a", "b"].into_iter().zip(word.chars()) {
             let trust = match letter {
                 '.' => continue,
-                's' => Trust::SelfSigned,
+                's' | 'S' => Trust::SelfSigned,
                 'i' => Trust::Incomplete,
                 'n' => Trust::NoAuthorities,
                 _ => Trust::Trusted,
@@ -38,6 +38,13 @@ fn shows(play: &mut Play, from: u64, words: &str) -> Vec<String> {
                 if letter == 'f' {
                     sample.failure =
                         Some(Failure { why: FailureKind::Timeout, text: String::new() });
+                } else if letter == 'S' {
+                    let text = "web:443: its certificate is self-signed".to_string();
+                    sample.failure = Some(Failure { why: FailureKind::Mismatch, text });
+                } else if letter == 'c' {
+                    sample.tls = None;
+                    sample.failure =
+                        Some(Failure { why: FailureKind::Refused, text: String::new() });
                 } else if letter == '=' {
                     sample.tls = None;
                     sample.phases.tls = Some(500);
@@ -67,6 +74,15 @@ fn only_a_loss_of_trust_that_no_agent_contradicts_is_announced() {
         ("tt ss .t .t", &[LOST, "is valid"]),
         ("f = s", &[LOST]),
         ("f s", &[]),
+        // A target that is down for its certificate needs no warning about it.
+        ("t S S S S c c t t", &[]),
+        ("tt S. .S SS SS SS t. .t tt", &[]),
+        ("t S t t", &[]),
+        // One of several servers is bad, or the user has set `cert=warn`.
+        ("t S t S t t", &[LOST]),
+        ("t S S S S s", &[LOST]),
+        // An agent behind a proxy doesn't hide the warning that another one finds.
+        ("tt St St Se", &["ends in 4 days"]),
         ("s s i t", &[]),
         ("s p s", &["another name", "is valid"]),
         ("t n t", &[]),

@@ -14,7 +14,7 @@ use super::signature::SCHEMES;
 use super::x509::X509;
 use super::{protocol_error, unsupported};
 use crate::base::crypto::{Scheme, constant_time_eq};
-use crate::model::Tls;
+use crate::model::{Tls, Trust};
 
 const SERVER_HELLO: u8 = 2;
 const CERTIFICATE: u8 = 11;
@@ -235,7 +235,8 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
     }
 
     /// Verifies the server's signature over the bytes in `signed`. Does nothing unless the client's
-    /// `wants_proof` is set.
+    /// `wants_proof` is set. If the algorithm is unsupported, the handshake continues, but the
+    /// certificate no longer counts as trusted.
     ///
     /// TLS 1.3 does not allow RSA PKCS #1 v1.5 for handshake signatures.
     fn verify_signature(
@@ -257,13 +258,15 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         let is_valid = leaf
             .zip(scheme)
             .and_then(|(leaf, (_, scheme))| leaf.verify_signature(*scheme, signed, signature));
-        match is_valid {
-            Some(true) => Ok(()),
-            Some(false) => {
-                Err(protocol_error("the server's signature does not match its certificate"))
-            }
-            None => Err(unsupported("the server uses an unsupported signature algorithm")),
+        if is_valid == Some(false) {
+            return Err(protocol_error("the server's signature does not match its certificate"));
         }
+        if let Some(Tls { certificate: Some(certificate), .. }) = &mut self.seen {
+            if is_valid.is_none() && certificate.trust == Some(Trust::Trusted) {
+                certificate.trust = Some(Trust::Unsupported);
+            }
+        }
+        Ok(())
     }
 
     fn message(&mut self) -> io::Result<Vec<u8>> {

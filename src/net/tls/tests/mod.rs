@@ -16,7 +16,7 @@ use super::x509::covers;
 use super::{TlsSession, is_refusal};
 use crate::base::units::parse_utc;
 use crate::model::script::unhex;
-use crate::model::{Flaw, Wall};
+use crate::model::{Flaw, Trust, Wall};
 use crate::sim::fuzz::fuzz;
 use server::{Served, certificate, certificate_message, finish, serve, serve_old};
 
@@ -341,8 +341,8 @@ fn a_server_has_to_prove_that_its_certificate_is_its_own() {
     for (messages, error) in [
         (certificate.clone(), lacks),
         ([&certificate[..], &proof].concat(), wrong),
-        ([&certificate[..], &unknown].concat(), "uses an unsupported signature algorithm"),
-        ([&proof[..], &certificate].concat(), "uses an unsupported signature algorithm"),
+        ([&proof[..], &certificate].concat(), lacks),
+        ([&certificate[..], &unknown, &certificate].concat(), lacks),
     ] {
         for wants_proof in [false, true] {
             let messages = messages.clone();
@@ -365,6 +365,21 @@ fn a_server_has_to_prove_that_its_certificate_is_its_own() {
     assert!(error.to_string().contains(wrong), "{error}");
     drop(stream);
     assert!(server.join().unwrap().is_err());
+}
+
+#[test]
+fn a_certificate_is_not_trusted_if_the_servers_proof_cannot_be_verified() {
+    let messages = [certificate_message(&certificate("www")), message(15, &[2, 1, 0, 0])].concat();
+    let trusts_all = |chain: &Chain<'_>| CertPath { trust: Trust::Trusted, ..alone(chain) };
+    for (wants_proof, trust) in [(false, Trust::Trusted), (true, Trust::Unsupported)] {
+        let messages = messages.clone();
+        let (mut stream, server) = connected(move |stream| serve(stream, &messages).map(drop));
+        let client = Client { wants_proof, ..Client::new("", &[1; 32], Wall(0), &trusts_all) };
+        let (seen, session) = client.connect(&mut stream);
+        assert!(session.is_ok());
+        assert_eq!(seen.unwrap().certificate.unwrap().trust, Some(trust));
+        server.join().unwrap().unwrap();
+    }
 }
 
 #[test]
