@@ -32,8 +32,8 @@ pub(crate) const PROGRAM: Program = Program {
     about: "A TCP test target that can simulate failures.",
     usage: &["tcpmon-server [OPTION]..."],
     opts: &[
-        "--listen ADDR[-LASTPORT]...  address to listen on: IP:PORT, or a range such as \
-         127.0.0.1:9000-9099; port 0 picks a free one; may be repeated (default: 127.0.0.1:65433)",
+        "--listen ADDR[-LASTPORT]...  address to listen on: IP:PORT, a port on loopback, or a \
+         range such as 127.0.0.1:9000-9099; port 0 picks a free one; may be repeated (default: 127.0.0.1:65433)",
         "--mode MODE  how to handle connections; see below (default: echo)",
         r"--banner TEXT  text to send in banner mode; accepts the escapes \r \n \t \\ and \xHH (default: tcpmon-server ready\r\n)",
         "--delay D  wait before each response, or before closing in close mode (default: 0s)",
@@ -137,7 +137,7 @@ fn accept(
 fn parse_range(text: &str) -> Result<Vec<SocketAddr>, String> {
     let expected = "expected IP:PORT or IP:PORT-LASTPORT such as \"127.0.0.1:9000-9099\"";
     let (first, last) = text.rsplit_once('-').unzip();
-    let first: SocketAddr = first.unwrap_or(text).parse().map_err(|_| expected)?;
+    let first = listen::parse_address(first.unwrap_or(text)).map_err(|_| expected)?;
     let last = last.map_or(Ok(first.port()), str::parse).map_err(|_| expected)?;
     if last < first.port() {
         return Err("expected a range that starts with the lower port".to_string());

@@ -46,7 +46,7 @@ examples:
         "tcpmon-agent check -H HOST -p PORT [options]",
     ],
     opts: &[
-        "--listen ADDR  listen for managers on this IP:PORT; port 0 picks a free port; with \
+        "--listen ADDR  listen for managers on this IP:PORT, or a port on loopback; port 0 picks a free port; with \
          --manager, the agent only listens if this is given (default: 127.0.0.1:65432)",
         "--manager HOST:PORT...  connect to this manager; may be repeated; for a manager on another \
          host, join is simpler (run tcpmon-manager invite NAME there)",

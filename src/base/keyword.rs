@@ -1,6 +1,7 @@
 //! Enums whose variants are represented by keywords in files, on command lines and on the wire.
 
 /// Declares an enum with a keyword per variant, and derives its parsing, formatting and JSON form.
+/// `FromStr` also accepts a lower-case keyword in any other case.
 ///
 /// ```text
 /// words! {
@@ -42,7 +43,8 @@ macro_rules! words {
             type Err = String;
 
             fn from_str(word: &str) -> std::result::Result<$name, String> {
-                $name::from_word(word).ok_or_else(|| $crate::base::keyword::expected_one_of(&[$($word),*]))
+                let found = $name::from_word(word).or_else(|| $name::from_word(&word.to_ascii_lowercase()));
+                found.ok_or_else(|| $crate::base::keyword::expected_one_of(&[$($word),*]))
             }
         }
     };

@@ -21,7 +21,7 @@ pub fn address_key(keys: &mut Keys<'_, '_>, endpoint: &mut HostPort, kind: &mut 
 /// key, which determines `kind`.
 pub fn answer_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
     let mut check = match kind {
-        CheckKind::Dns(check) => Some(check),
+        CheckKind::Dns(check) if check.is_named => Some(check),
         _ => None,
     };
     let mut answer = check.as_mut().and_then(|check| check.answer.take());
@@ -56,7 +56,5 @@ pub fn check_kind(kind: &CheckKind, object: &mut ParseContext<'_, '_>) {
         _ => "give the address that form, or do without what the key asks for",
     };
     let message = format!("this key only applies to a TCP address (HOST:PORT); {remedy}");
-    for key in TCP_KEYS {
-        object.problem_at_key(key, &message);
-    }
+    object.refuse_keys(&TCP_KEYS, &message);
 }

@@ -1,7 +1,8 @@
 //! Reading of JSON values with error reporting: each problem gets a key path and a source position.
 //!
 //! This module is independent of any particular configuration key. Those are declared by the
-//! implementations of [`Entry`](super::Entry).
+//! implementations of [`Entry`](super::Entry). How a value may be spelt depends only on its type: see
+//! [`is_set`] and [`scalar`].
 
 use std::borrow::Cow;
 use std::fmt;
@@ -38,8 +39,16 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Says what to do about an unknown key of an object that can have the given keys.
-pub(super) type Adviser = fn(&ParseContext<'_, '_>, &str, &[&str]) -> String;
+/// Says what to do about an unknown key of an object.
+pub(super) type Adviser = fn(Value<'_>, &str, &KnownKeys<'_>) -> String;
+
+/// The keys of an object's table.
+pub(super) struct KnownKeys<'k> {
+    /// Those that the object can have.
+    pub accepted: Vec<&'k str>,
+    /// Those that it can't, such as `tls` in a ping.
+    pub excluded: &'k [&'k str],
+}
 
 /// Collects the first [`PROBLEMS_MAX`] problems in a configuration and counts the rest.
 #[derive(Debug, Default)]
@@ -49,6 +58,8 @@ pub struct Problems {
     omitted: usize,
     /// This is a pointer, so that a program that reads no fleet files doesn't contain the advice about them.
     pub(super) adviser: Option<Adviser>,
+    /// The keys that the objects that are being read can't have, with those of the innermost last.
+    pub(super) excluded_keys: Vec<&'static str>,
 }
 
 impl Problems {
@@ -144,10 +155,28 @@ impl<'v> ParseContext<'_, 'v> {
         self.problems.add(self.value.at, self.path, || text.into());
     }
 
-    /// Reports a problem with the value of `key`. Does nothing if this object has no such key.
+    /// Returns the value of this object's `key`, if that is set.
+    pub fn given(&self, key: &str) -> Option<Value<'v>> {
+        self.value.get(key).filter(|value| is_set(*value))
+    }
+
+    /// Reports a problem with the value of `key`, if that is set.
     pub fn problem_at_key(&mut self, key: &str, text: &str) {
-        if let Some(value) = self.value.get(key) {
+        if let Some(value) = self.given(key) {
             self.child(key, value).problem(text);
+        }
+    }
+
+    /// Keeps `keys` from being suggested in place of an unknown key of this object.
+    pub fn exclude_keys(&mut self, keys: &[&'static str]) {
+        self.problems.excluded_keys.extend(keys);
+    }
+
+    /// Reports those of `keys` that are set, because this object can't have any of them.
+    pub fn refuse_keys(&mut self, keys: &[&'static str], text: &str) {
+        self.exclude_keys(keys);
+        for key in keys {
+            self.problem_at_key(key, text);
         }
     }
 
@@ -218,6 +247,10 @@ impl<'v> ParseContext<'_, 'v> {
         self.or_report(parse(&text))
     }
 
+    pub fn flag(&mut self) -> Option<bool> {
+        self.or_report(scalar(self.value).parse().map_err(|_| "expected true or false"))
+    }
+
     /// Reads a string like [`ParseContext::string`], but never quotes the value in an error message.
     pub(super) fn secret<T>(&mut self, parse: fn(&str) -> Result<T, String>) -> Option<T> {
         let text = self.value.str().ok_or_else(|| "expected text in quotes".to_string());
@@ -232,6 +265,27 @@ impl<'v> ParseContext<'_, 'v> {
     /// Converts `result` to an `Option`. If it is an error, reports it with [`Self::unexpected`].
     pub fn or_report<T>(&mut self, result: Result<T, impl AsRef<str>>) -> Option<T> {
         result.map_err(|expected| self.unexpected(expected.as_ref())).ok()
+    }
+}
+
+/// Returns whether a key with this value counts as set. `null` and `""` stand for no value.
+pub fn is_set(value: Value<'_>) -> bool {
+    value.kind() != Kind::Null && value.str().is_none_or(|text| !text.is_empty())
+}
+
+/// Returns a number, a boolean or a fixed word as text in lower case, whether or not it is in quotes.
+/// The text is empty for any other value.
+pub fn scalar(value: Value<'_>) -> String {
+    let text = match value.kind() {
+        Kind::Bool(flag) => flag.to_string(),
+        Kind::Number(number) => number.to_string(),
+        Kind::String(text) => text.to_ascii_lowercase(),
+        Kind::Null | Kind::Array | Kind::Object => String::new(),
+    };
+    match &*text {
+        "yes" | "on" => true.to_string(),
+        "no" | "off" => false.to_string(),
+        _ => text,
     }
 }
 

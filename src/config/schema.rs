@@ -11,12 +11,12 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::parse_context::{KeyPath, ParseContext};
+use super::parse_context::{KeyPath, ParseContext, is_set, scalar};
 use super::unknown_keys::report_unknown_key;
 use super::{duration_in_range, integer_in_range, synonyms};
 use crate::base::json::{self, Field, Kind, Value, quote};
 use crate::base::secret::{Template, Written};
-use crate::base::units::{format_duration, parse_duration};
+use crate::base::units::{format_duration, parse_duration, parse_seconds};
 use crate::model::Name;
 use crate::model::alert::{ServerUrl, UrlTemplate};
 
@@ -25,6 +25,9 @@ use crate::model::alert::{ServerUrl, UrlTemplate};
 /// The `Default` value has placeholders for required keys. Parsing never returns these
 /// placeholders, because it fails if a required key is missing.
 pub trait Entry: Clone + Default {
+    /// A valid object, which the error about a value of another shape offers for pasting.
+    const EXAMPLE: Option<&str> = None;
+
     /// Declares the struct's keys by calling one method of `keys` for each, in the order in which
     /// they are serialized.
     fn keys(&mut self, keys: &mut Keys<'_, '_>);
@@ -108,10 +111,16 @@ struct WrittenKey {
 const MEMBERS_MAX: usize = 64;
 
 impl<'s, 'v> Keys<'s, 'v> {
-    /// Returns the value of a key in the object being parsed. Always `None` when serializing.
+    /// Returns the value of a key that is set in the object being parsed. Always `None` when
+    /// serializing.
     pub fn given(&self, name: &str) -> Option<Value<'v>> {
-        let found = self.members.iter().rev().find(|member| member.key == name);
-        found.map(|member| member.value)
+        self.given_or_empty(name).filter(|value| is_set(*value))
+    }
+
+    /// Like [`Keys::given`], but `""` is a value too.
+    pub fn given_or_empty(&self, name: &str) -> Option<Value<'v>> {
+        let member = self.members.iter().rev().find(|member| member.key == name)?;
+        (member.value.kind() != Kind::Null).then_some(member.value)
     }
 
     /// Removes the member that has one of these `spellings`, and returns its key and value. Further
@@ -124,7 +133,8 @@ impl<'s, 'v> Keys<'s, 'v> {
         self.spellings.extend(spellings);
         let mut found = None;
         self.members.retain(|member| {
-            let Some(&key) = spellings.iter().find(|key| **key == member.key) else { return true };
+            let spelling = spellings.iter().find(|key| **key == member.key);
+            let Some(&key) = spelling.filter(|_| is_set(member.value)) else { return true };
             match found {
                 Some((first, _)) if first != key => {
                     object.problems.add(member.at, object.path, || {
@@ -138,6 +148,15 @@ impl<'s, 'v> Keys<'s, 'v> {
             false
         });
         found.map(|(key, value)| (key, object.child(key, value)))
+    }
+
+    /// Like [`ParseContext::refuse_keys`], and keeps their values from being read.
+    pub fn refuse(&mut self, names: &[&'static str], text: &str) {
+        if let Some(object) = &mut self.object {
+            object.refuse_keys(names, text);
+        }
+        self.spellings.extend(names);
+        self.members.retain(|member| !names.contains(&&*member.key));
     }
 
     /// Returns the object being parsed, or `None` when serializing.
@@ -189,6 +208,18 @@ impl<'s, 'v> Keys<'s, 'v> {
         read: impl FnOnce(&mut ParseContext<'_, '_>) -> Option<T>,
         write: impl FnOnce(&T) -> String,
     ) {
+        self.members.retain(|member| member.key != name || is_set(member.value));
+        self.key_or_empty(name, slot, read, write);
+    }
+
+    /// Like [`Keys::key`], but `read` also gets `""`, which has a meaning or is no text.
+    pub fn key_or_empty<T, S: KeyField<T>>(
+        &mut self,
+        name: &'static str,
+        slot: &mut S,
+        read: impl FnOnce(&mut ParseContext<'_, '_>) -> Option<T>,
+        write: impl FnOnce(&T) -> String,
+    ) {
         if let Some(value) = self.declare(name).and_then(|mut cx| read(&mut cx)) {
             S::set(slot, value);
         } else if let Some(value) = S::value(slot).filter(|_| self.object.is_none()) {
@@ -201,11 +232,12 @@ impl<'s, 'v> Keys<'s, 'v> {
     fn declare(&mut self, name: &'static str) -> Option<ParseContext<'_, 'v>> {
         self.names.push(name);
         self.descriptions.push(std::mem::take(&mut self.next_description));
-        let given = self.given(name)?;
+        let given = self.given_or_empty(name)?;
         Some(self.object.as_mut()?.child(name, given))
     }
 
-    fn add_written(&mut self, name: &'static str, json: String, is_optional: bool) {
+    /// Serializes a member. Unless it `is_optional`, it is left out if it has its default value.
+    pub fn add_written(&mut self, name: &'static str, json: String, is_optional: bool) {
         let always = is_optional || self.always.contains(&name);
         self.written.push(WrittenKey { name, json, always });
     }
@@ -282,13 +314,16 @@ impl<'s, 'v> Keys<'s, 'v> {
     }
 
     pub fn flag(&mut self, name: &'static str, slot: &mut impl KeyField<bool>) {
-        let expected = "expected true or false";
-        self.key(name, slot, |cx| cx.or_report(cx.value.bool().ok_or(expected)), bool::to_string);
+        self.key_or_empty(name, slot, |cx| cx.flag(), bool::to_string);
     }
 
-    /// Declares a key whose value has the JSON form of its type.
-    pub fn field<T: Field>(&mut self, name: &'static str, slot: &mut Option<T>) {
-        self.key::<T, _>(name, slot, |cx| cx.or_report(T::read(&cx.value)), T::json);
+    /// Parses or serializes a key whose values are numbers, fixed words or both.
+    pub fn scalar<T: FromStr<Err = String> + Field>(
+        &mut self,
+        name: &'static str,
+        slot: &mut impl KeyField<T>,
+    ) {
+        self.key(name, slot, |cx| cx.or_report(scalar(cx.value).parse()), T::json);
     }
 
     pub fn number<T: TryFrom<u64> + PartialOrd + Display>(
@@ -297,8 +332,10 @@ impl<'s, 'v> Keys<'s, 'v> {
         slot: &mut impl KeyField<T>,
         range: RangeInclusive<T>,
     ) {
-        let check = |number| integer_in_range(number, range);
-        self.key(name, slot, |cx| cx.or_report(check(cx.value.u64())), T::to_string);
+        let read = |cx: &mut ParseContext<'_, '_>| {
+            cx.or_report(integer_in_range(scalar(cx.value).parse().ok(), range))
+        };
+        self.key_or_empty(name, slot, read, T::to_string);
     }
 
     /// Parses or serializes a duration that is written with a unit, such as `"10s"`.
@@ -311,21 +348,18 @@ impl<'s, 'v> Keys<'s, 'v> {
         self.key(name, slot, |cx| read_duration(cx, range), |it| quote(&format_duration(*it)));
     }
 
-    /// Like [`Keys::duration`] for a limit that a plain 0 turns off.
-    pub fn duration_or_zero(
+    /// Like [`Keys::duration`], but a number without a unit means seconds if it is in the range
+    /// `plain`.
+    pub fn duration_or_seconds(
         &mut self,
         name: &'static str,
         slot: &mut Option<Duration>,
-        max: Duration,
+        range: RangeInclusive<Duration>,
+        plain: RangeInclusive<Duration>,
     ) {
-        let read = |cx: &mut ParseContext<'_, '_>| {
-            if cx.value.u64() == Some(0) {
-                return Some(Duration::ZERO);
-            }
-            cx.string("a duration such as \"150ms\"", |text| match text {
-                "0" => Ok(Duration::ZERO),
-                _ => duration_in_range(parse_duration(text)?, Duration::ZERO..=max),
-            })
+        let read = |cx: &mut ParseContext<'_, '_>| match parse_seconds(&scalar(cx.value)) {
+            Some(duration) => check_plain_seconds(cx, duration, plain),
+            None => read_duration(cx, range),
         };
         self.key::<Duration, _>(name, slot, read, |it| quote(&format_duration(*it)));
     }
@@ -389,12 +423,37 @@ fn read_secret<T: FromStr<Err = String>>(
     None
 }
 
-/// Reads a duration that is written with a unit.
-pub fn read_duration(
+/// Reads a duration that is written with a unit, which zero doesn't need.
+fn read_duration(
     cx: &mut ParseContext<'_, '_>,
     range: RangeInclusive<Duration>,
 ) -> Option<Duration> {
+    if scalar(cx.value) == "0" {
+        return cx.or_report(duration_in_range(Duration::ZERO, range));
+    }
     cx.string("a duration such as \"10s\"", |text| duration_in_range(parse_duration(text)?, range))
+}
+
+/// Returns the `duration` that this number stands for, or reports that it isn't in `range`.
+fn check_plain_seconds(
+    cx: &mut ParseContext<'_, '_>,
+    duration: Duration,
+    range: RangeInclusive<Duration>,
+) -> Option<Duration> {
+    // The canonical form has no unit below a millisecond.
+    if range.contains(&duration) && duration.subsec_micros() % 1000 == 0 {
+        return Some(duration);
+    }
+    let max = range.end().as_secs();
+    match scalar(cx.value).parse::<u64>() {
+        Ok(number @ 1..) => cx.problem(format!(
+            "a number means seconds, up to {max}; write \"{number}ms\" or \"{number}s\""
+        )),
+        _ => {
+            cx.unexpected(&format!("expected 1 to {max} seconds, or a duration such as \"500ms\""))
+        }
+    }
+    None
 }
 
 fn read_millis(cx: &mut ParseContext<'_, '_>, range: RangeInclusive<Duration>) -> Option<Duration> {
@@ -406,7 +465,7 @@ fn read_millis(cx: &mut ParseContext<'_, '_>, range: RangeInclusive<Duration>) -
 }
 
 pub fn read_entries<T: Entry>(cx: &mut ParseContext<'_, '_>, len_max: usize) -> Option<Vec<T>> {
-    cx.list(len_max, |item| {
+    cx.entry_list(len_max, |item| {
         let entry = item.entry();
         // Discard entries once any problem has been reported, because the whole configuration will
         // be rejected anyway.
@@ -437,6 +496,19 @@ impl<'v> ParseContext<'_, 'v> {
         self.entry_with(T::keys)
     }
 
+    /// Like [`ParseContext::list`], but the error about another value shows a list of `T`.
+    pub fn entry_list<T: Entry>(
+        &mut self,
+        len_max: usize,
+        read_item: fn(&mut ParseContext<'_, '_>) -> Option<T>,
+    ) -> Option<Vec<T>> {
+        if let Some(example) = T::EXAMPLE.filter(|_| self.value.kind() != Kind::Array) {
+            self.unexpected(&format!("expected a list such as [ {example} ]"));
+            return None;
+        }
+        self.list(len_max, read_item)
+    }
+
     /// Like [`ParseContext::entry`], but reads the keys with `read`, which may [take](Keys::take)
     /// some before it calls [`Entry::keys`].
     pub fn entry_with<T: Entry>(&mut self, read: fn(&mut T, &mut Keys<'_, '_>)) -> T {
@@ -445,7 +517,8 @@ impl<'v> ParseContext<'_, 'v> {
             return item;
         }
         if self.value.kind() != Kind::Object {
-            self.unexpected("expected an object");
+            let example = T::EXAMPLE.map(|example| format!(" such as {example}"));
+            self.unexpected(&format!("expected an object{}", example.unwrap_or_default()));
             return item;
         }
         self.read_into(&mut item, read);
@@ -454,11 +527,13 @@ impl<'v> ParseContext<'_, 'v> {
 
     /// Adds the values of this object to those that `item` has, and checks the result.
     pub fn read_into<T: Entry>(&mut self, item: &mut T, read: fn(&mut T, &mut Keys<'_, '_>)) {
+        let outer_count = self.problems.excluded_keys.len();
         let mut keys = self.visitor();
         read(item, &mut keys);
         let names = [keys.names, keys.spellings].concat();
-        self.check_members(&names);
         item.check(self);
+        let excluded = self.problems.excluded_keys.split_off(outer_count);
+        self.check_members(&names, &excluded);
     }
 
     /// Reads the values of this object into `item`, without checking how they combine. Returns the
@@ -481,13 +556,14 @@ impl<'v> ParseContext<'_, 'v> {
         Keys { object: Some(object), members, ..Keys::default() }
     }
 
-    /// Reports unknown and duplicate keys.
-    fn check_members(&mut self, names: &[&str]) {
+    /// Reports unknown and duplicate keys. Of the table's `names`, the `excluded` ones aren't suggested.
+    fn check_members(&mut self, names: &[&str], excluded: &[&str]) {
         let mut seen = vec![false; names.len()];
         let object = self.value;
-        object.each_member(|json::Member { at, key, .. }| {
+        object.each_member(|json::Member { at, key, value }| {
             match names.iter().position(|name| *name == key) {
-                None => report_unknown_key(self, at, &key, names),
+                None if is_set(value) => report_unknown_key(self, at, &key, names, excluded),
+                None => {}
                 Some(index) if seen[index] => {
                     let path = KeyPath::Key(&self.path, &key);
                     self.problems.add(at, path, || "this key is given twice; remove one".into());

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::HTTP_KEYS;
 use super::http::{self, check_server_name};
-use super::parse_context::ParseContext;
+use super::parse_context::{ParseContext, scalar};
 use super::schema::{Entry, Keys, redacted_members, spaced_object, to_compact_json, to_json_line};
 use crate::base::json::{Kind, quote};
 use crate::base::secret::{Environment, Secrecy, Written, hide_sent};
@@ -36,6 +36,8 @@ pub struct Exchange {
     /// The script to run after connecting. If this is `None`, the probe only connects and, if
     /// configured, performs a TLS handshake.
     pub script: Option<FleetScript>,
+    /// Whether the connection starts with TLS without `tls`, because of the target's other keys.
+    pub is_tls_implied: bool,
 }
 
 /// When the TLS handshake starts.
@@ -67,8 +69,10 @@ impl Exchange {
     pub fn check(&self, object: &mut ParseContext<'_, '_>) {
         if self.tls_mode().is_none() && self.http_preset().is_none() {
             let message = "this key requires TLS; add \"tls\": true";
-            object.problem_at_key("server_name", message);
-            object.problem_at_key("cert", message);
+            object.refuse_keys(&["server_name", "cert"], message);
+        }
+        if self.uses_tls() || self.script.is_some() {
+            object.exclude_keys(&["want"]);
         }
 
         let script_starts_tls = match &self.script {
@@ -93,7 +97,7 @@ impl Exchange {
     /// Returns the effective TLS mode. The `https` preset implies TLS.
     fn tls_mode(&self) -> Option<TlsMode> {
         let is_https = self.http_preset().is_some_and(|preset| preset.name == "https");
-        self.tls.or(is_https.then_some(TlsMode::Implicit))
+        self.tls.or((is_https || self.is_tls_implied).then_some(TlsMode::Implicit))
     }
 
     pub fn uses_tls(&self) -> bool {
@@ -187,9 +191,10 @@ fn supports_starttls(preset: &Preset) -> bool {
 }
 
 fn read_tls(cx: &mut ParseContext<'_, '_>) -> Option<TlsMode> {
-    match cx.value.kind() {
-        Kind::Bool(is_enabled) => is_enabled.then_some(TlsMode::Implicit),
-        Kind::String(text) if text == "starttls" => Some(TlsMode::StartTls),
+    match &*scalar(cx.value) {
+        "true" => Some(TlsMode::Implicit),
+        "false" => None,
+        "starttls" => Some(TlsMode::StartTls),
         _ => cx.or_report(Err("expected true or \"starttls\"")),
     }
 }
@@ -257,16 +262,13 @@ impl Entry for Preset {
         if self.is_http() {
             return http::check_preset(self, object);
         }
-        for key in HTTP_KEYS {
-            object
-                .problem_at_key(key, "this key only applies to the presets \"http\" and \"https\"");
-        }
-        let Some(user) = &self.user else { return };
+        let message = "this key only applies to the presets \"http\" and \"https\"";
+        object.refuse_keys(&HTTP_KEYS, message);
         if !matches!(self.name, "mysql" | "postgres") {
             let presets = "\"http\", \"https\", \"mysql\" and \"postgres\"";
             object
-                .problem_at_key("user", &format!("this key only applies to the presets {presets}"));
-        } else if !(1..=DATABASE_USER_BYTES_MAX).contains(&user.len()) {
+                .refuse_keys(&["user"], &format!("this key only applies to the presets {presets}"));
+        } else if self.user.as_ref().is_some_and(|user| user.len() > DATABASE_USER_BYTES_MAX) {
             let expected = format!("expected a name of 1 to {DATABASE_USER_BYTES_MAX} bytes");
             object.problem_at_key("user", &expected);
         }
@@ -274,7 +276,7 @@ impl Entry for Preset {
 }
 
 fn parse_preset_name(text: &str) -> Result<&'static str, String> {
-    if let Some(name) = NAMES.into_iter().find(|name| *name == text) {
+    if let Some(name) = NAMES.into_iter().find(|name| name.eq_ignore_ascii_case(text)) {
         return Ok(name);
     }
     match closest_match(text, NAMES.into_iter()) {
@@ -307,6 +309,8 @@ pub struct RawStep {
 }
 
 impl Entry for RawStep {
+    const EXAMPLE: Option<&str> = Some(r#"{ "expect": "TEXT" }"#);
+
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.describe("the text to send; no line ending is added");
         keys.key("send", &mut self.send, |cx| cx.secret(parse_text), |bytes| quote(&escape(bytes)));
@@ -317,7 +321,8 @@ impl Entry for RawStep {
         keys.describe("with `expect`: the probe fails immediately if a line starts with this text");
         visit_patterns(keys, "reject", &mut self.reject);
         keys.describe("start TLS here, for this host name; `\"\"` accepts any");
-        keys.validated_string("tls", &mut self.tls, HOST_EXPECTED, check_optional_host);
+        let read = |cx: &mut ParseContext<'_, '_>| cx.string(HOST_EXPECTED, check_optional_host);
+        keys.key_or_empty::<String, _>("tls", &mut self.tls, read, |host| quote(host));
         keys.describe("with `tls`: as in a target");
         keys.text::<CertRule>("cert", &mut self.cert, CERT_EXPECTED);
         keys.comment(&mut self.comment);
@@ -419,11 +424,11 @@ fn read_steps(cx: &mut ParseContext<'_, '_>) -> Option<Vec<RawStep>> {
 /// port).
 pub fn port_keys(keys: &mut Keys<'_, '_>, family: &mut Family, want: &mut Want) {
     keys.describe("the IP version to connect with");
-    keys.text("family", family, "\"any\", \"4\" or \"6\" in quotes");
+    keys.scalar("family", family);
     keys.describe(
         "the expected behaviour of the port: accept connections, refuse them, or not accept any",
     );
-    keys.text("want", want, "\"open\", \"refused\" or \"closed\"");
+    keys.scalar("want", want);
 }
 
 /// Reports two configuration errors: an IP address that contradicts `family`, and the use of TLS or
@@ -438,10 +443,8 @@ pub fn check_port(
         object.problem_at_key("family", &format!("{} is not an IPv{family} address", address.host));
     }
     if want != Want::Open {
-        for key in ["tls", "script"] {
-            let message = format!("this key requires an open port, not \"want\": \"{want}\"");
-            object.problem_at_key(key, &message);
-        }
+        let message = format!("this key requires an open port, not \"want\": \"{want}\"");
+        object.refuse_keys(&["tls", "script"], &message);
     }
 }
 

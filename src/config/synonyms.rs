@@ -9,7 +9,7 @@ pub(super) const COMMENT: [&str; 2] = ["comment", "description"];
 pub const PAUSED: [&str; 2] = ["paused", "enabled"];
 
 // These have no canonical key of their own, because they are parts of the address.
-pub const PORT: [&str; 1] = ["port"];
+pub const PORT: &str = "port";
 pub const PROTOCOL: [&str; 2] = ["type", "protocol"];
 
 /// A spelling of `address` in a target, but a key of its own in `page`.
@@ -20,7 +20,7 @@ pub const TOP_LEVEL_DEFAULTS: [&str; 3] = ["interval", "timeout", "retries"];
 
 /// Returns the canonical key whose value `key` gives, in whole or in part.
 pub fn canonical_key(key: &str) -> &str {
-    if PORT.contains(&key) || PROTOCOL.contains(&key) || key == URL {
+    if key == PORT || PROTOCOL.contains(&key) || key == URL {
         return ADDRESS[0];
     }
     let lists: [&[&str]; 4] = [&TARGETS, &ADDRESS, &COMMENT, &PAUSED];

@@ -60,7 +60,7 @@ fn every_problem_of_a_bad_file_is_reported() {
     for file in ["bad-whole.txt", "bad-agents.txt", "bad-targets.txt", "bad-alerts.txt"] {
         golden(file, |text| {
             let problems = parse_fleet(text, KeyRule::Required).err().unwrap_or_default();
-            assert!(!problems.is_empty());
+            assert!(!problems.is_empty(), "{}", String::from_utf8_lossy(text));
             problems.iter().map(|p| format!("{p}\n")).collect()
         });
     }
@@ -298,6 +298,16 @@ fn an_agents_configuration_is_written_and_read_back() {
         let text = agent_config_json(&sent);
         assert_eq!(parse_agent_config(text.as_bytes(), &AddressFilter::default()), Ok(sent));
     }
+}
+
+#[test]
+fn an_old_agent_connects_to_a_name_server_that_has_no_name_to_look_up() {
+    let targets =
+        fleet(r#"["a dns://h:53", "b dns://h/x"]"#).targets_for(&"local".parse().unwrap());
+    let new = agent_config_json(&targets);
+    assert_eq!(parse_agent_config(new.as_bytes(), &AddressFilter::default()).unwrap(), targets);
+    assert!(new.contains("dns://h:53"), "{new}");
+    assert_eq!(old_agent_config_json(&targets), new.replace("dns://h:53", "h:53"));
 }
 
 #[test]

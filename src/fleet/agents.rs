@@ -8,7 +8,7 @@ use super::settings::{outage_after_key, urgent_key};
 use super::{Fleet, FleetTarget};
 use crate::base::units::{Cidr, HostPort};
 use crate::config::NAMES_MAX;
-use crate::config::parse_context::ParseContext;
+use crate::config::parse_context::{ParseContext, scalar};
 use crate::config::schema::{Entry, Keys};
 use crate::model::line::{LineSettings, LossThreshold};
 use crate::model::symptom::SymptomSettings;
@@ -124,6 +124,8 @@ impl FleetAgent {
 }
 
 impl Entry for FleetAgent {
+    const EXAMPLE: Option<&str> = Some(r#"{ "name": "NAME", "dials_in": true }"#);
+
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name"]);
         keys.describe("the agent's name");
@@ -161,7 +163,7 @@ impl Entry for FleetAgent {
         keys.comment(&mut self.comment);
         // The menu numbers the keys, so new ones go last.
         keys.describe("the latency above which the internet is poor, instead of a learned limit; 0 means never");
-        keys.duration_or_zero("line_latency", &mut self.line_latency, LINE_LATENCY_MAX);
+        keys.duration("line_latency", &mut self.line_latency, Duration::ZERO..=LINE_LATENCY_MAX);
         urgent_key(keys, &mut self.urgent);
     }
 
@@ -171,8 +173,8 @@ impl Entry for FleetAgent {
         if self.is_built_in() && self.name.as_str() == BUILT_IN {
             return;
         }
-        let dials_in = object.value.get("dials_in").and_then(|value| value.bool()) == Some(true);
-        if object.value.get("address").is_some() == dials_in {
+        let dials_in = object.given("dials_in").is_some_and(|value| scalar(value) == "true");
+        if object.given("address").is_some() == dials_in {
             object.problem("an agent needs either an \"address\" or \"dials_in\": true");
         }
     }

@@ -44,7 +44,7 @@ impl FleetTarget {
 
 impl Preset {
     /// Returns a warning for each variable that isn't expanded, each comparison under `json`, and
-    /// each JSON path with an index in brackets.
+    /// each JSON path with a wildcard or a negative index.
     fn literal_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         for (key, text) in self.free_texts() {
@@ -66,10 +66,10 @@ impl Preset {
         let compared = self.http.json.iter().map(|field| &field.path);
         let tested =
             self.http.json_tests.chunk_by(|a, b| a.path == b.path).map(|tests| &tests[0].path);
-        for path in compared.chain(tested).filter(|path| has_index_in_brackets(path)) {
+        for path in compared.chain(tested).filter(|path| has_unsupported_index(path)) {
             warnings.push(format!(
                 "the brackets in {} are taken as part of a key; to select an item of a list, write \
-                 a path such as \"items.0.ok\"",
+                 a path such as \"items[0].ok\"",
                 escape(path)
             ));
         }
@@ -88,9 +88,9 @@ impl Preset {
     }
 }
 
-fn has_index_in_brackets(path: &str) -> bool {
+fn has_unsupported_index(path: &str) -> bool {
     let mut bracketed = path.split('[').skip(1).filter_map(|rest| rest.split_once(']'));
-    bracketed.any(|(index, _)| index == "*" || index.parse::<i64>().is_ok())
+    bracketed.any(|(index, _)| index == "*" || index.parse().is_ok_and(i64::is_negative))
 }
 
 fn looks_like_comparison(text: &str) -> bool {
@@ -116,9 +116,9 @@ mod tests {
             (r#""body_absent": "${env:KEY}""#, Some("in \"body_absent\" is searched for")),
             (r#""body": "v${env:KEY}""#, Some("in \"body\" is searched for")),
             (r#""body_absent": "${title}""#, None),
-            (r#""json_tests": {"errors[0]": {"exists": false}}"#, Some("brackets in errors[0]")),
-            (r#""json": {"items[*].ok": true}"#, Some("items.0.ok")),
-            (r#""json": {"items.0.ok": true, "size[kB]": 1}"#, None),
+            (r#""json_tests": {"errors[-1]": {"exists": false}}"#, Some("brackets in errors[-1]")),
+            (r#""json": {"items[*].ok": true}"#, Some("items[0].ok")),
+            (r#""json": {"items[0].ok": true, "size[kB]": 1}"#, None),
             (r#""json": {"used": "< 65"}"#, Some("expects used to be the text \"< 65\"")),
             (r#""json": {"used": ">-0.5"}"#, Some("json_tests")),
             (r#""json": {"state": "!= failed"}"#, Some("json_tests")),
@@ -138,7 +138,9 @@ mod tests {
     #[test]
     fn cert_days_gets_a_warning_only_where_no_certificate_is_seen() {
         for (members, is_warned) in [
-            (r#""address": "h:443", "cert_days": 30"#, true),
+            (r#""address": "h:443", "cert_days": 30"#, false),
+            (r#""address": "h:443", "cert_days": 30, "tls": false"#, true),
+            (r#""address": "h:587", "cert_days": 30"#, true),
             (r#""address": "ping://h", "cert_days": 30"#, true),
             (r#""address": "smtp://h", "cert_days": 30"#, true),
             (r#""address": "h:443""#, false),

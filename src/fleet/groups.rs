@@ -53,6 +53,8 @@ impl FleetGroup {
 }
 
 impl Entry for FleetGroup {
+    const EXAMPLE: Option<&str> = Some(r#"{ "name": "NAME" }"#);
+
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name"]);
         keys.describe("the name that targets refer to in `group`");
@@ -70,7 +72,7 @@ impl Entry for FleetGroup {
         );
         keys.text::<Zone>("zone", &mut self.zone, ZONE_EXPECTED);
         keys.describe("the uptime that each of its targets should reach in a report");
-        keys.field("goal", &mut self.goal);
+        keys.scalar::<Goal>("goal", &mut self.goal);
         keys.comment(&mut self.comment);
     }
 }

@@ -63,30 +63,13 @@ impl FleetTarget {
             keys.duration("grace", &mut heartbeat.grace, GRACE);
         }
         if let Some(cron) = self.kind.cron_mut() {
-            keys.describe("the time zone of the schedule; by default UTC, whatever the fleet's");
+            keys.describe(
+                "the time zone of the schedule; by default its group's, or else the fleet's",
+            );
             keys.text::<Zone>("zone", &mut cron.zone, ZONE_EXPECTED);
             keys.describe("how long after a start the check-in may arrive; by default an hour");
             keys.duration("grace", &mut cron.grace, GRACE);
         }
-    }
-}
-
-impl Fleet {
-    /// Returns a warning for each cron schedule that is in UTC only because it has no `zone`, while
-    /// its group or the fleet is in another zone.
-    pub(crate) fn cron_zone_warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
-        for target in &self.targets {
-            let CheckKind::Cron(cron) = &target.kind else { continue };
-            let zone = self.zone_of(target.group.as_ref());
-            if cron.zone.is_none() && zone != Zone::default() {
-                let name = &target.name;
-                warnings.push(format!(
-                    "the schedule of {name} is in UTC, because it has no zone of its own; add \"zone\": \"{zone}\" or \"zone\": \"UTC\""
-                ));
-            }
-        }
-        warnings
     }
 }
 
@@ -206,14 +189,6 @@ mod tests {
         let text = agent_config_json(&targets);
         assert_eq!(read(&text).unwrap(), targets);
         assert!(read(&text.replace(r#""zone_rules":"JST-9","#, "")).is_err(), "{text}");
-    }
-
-    #[test]
-    fn a_schedule_without_a_zone_gets_a_warning_if_the_fleet_has_one() {
-        let targets = r#""a heartbeat:@daily",{"name":"b","cron":"@daily","zone":"UTC"}"#;
-        assert!(parse(AGENTS, targets).unwrap().cron_zone_warnings().is_empty());
-        let warnings = parse(r#""zone":"<+09>-9""#, targets).unwrap().cron_zone_warnings();
-        assert!(warnings.len() == 1 && warnings[0].starts_with("the schedule of a is in UTC"));
     }
 
     #[test]

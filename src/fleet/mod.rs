@@ -11,6 +11,7 @@ use crate::base::hint;
 use crate::base::secret::Environment;
 use crate::base::text::format_list;
 use crate::base::time_zone::Zone;
+use crate::base::units::pluralize;
 use crate::config::parse_context::locate_problems;
 use crate::config::schema::{Entry, Keys, members_of};
 use crate::config::unknown_keys::parse_with_advice;
@@ -65,7 +66,7 @@ pub(crate) use import::{Service, SkipReason, parse_service_list};
 pub(crate) use settings::{Defaults, PageSettings, Settings};
 pub(crate) use target_address::{
     SCHEMES_HINT, default_name_for, has_udp_scheme, parse_typed_address, require_interface,
-    scheme_problem, unspoken_scheme,
+    unspoken_scheme, url_problem,
 };
 pub(crate) use targets::FleetTarget;
 pub(crate) use written_secrets::WrittenSecrets;
@@ -154,6 +155,7 @@ pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
     let mut fleet = parse_with_advice(text, spellings::read_fleet)?;
     fleet.derive_targets();
     fleet.imply_built_in_agent();
+    fleet.inherit_window_zones();
     let problems = validate::validate(&fleet, rule);
     if !problems.is_empty() {
         return Err(locate_problems(text, problems));
@@ -229,6 +231,12 @@ impl Fleet {
         self.all_agents().filter(|agent| !agent.is_implied).count() == 1
             && self.groups.is_empty()
             && self.targets.iter().all(|target| target.group.is_none())
+    }
+
+    /// Returns the number of agents with its noun, or `None` if only the manager probes.
+    pub(crate) fn count_agents(&self) -> Option<String> {
+        let is_manager_alone = matches!(&self.agents[..], [only] if only.is_built_in());
+        (!is_manager_alone).then(|| pluralize(self.agents.len(), "agent"))
     }
 
     /// Iterates over the active agents, and then the invited ones.
@@ -319,7 +327,7 @@ impl Fleet {
         let settings = self.settings_of(target);
         let interval = settings.interval.unwrap_or(INTERVAL_DEFAULT);
         let mut resolved = ProbeSettings {
-            kind: target.kind.clone(),
+            kind: self.kind_with_zone(target),
             interval,
             timeout: TIMEOUT_DEFAULT,
             // Don't retry a port that is expected to be closed.

@@ -36,7 +36,7 @@ struct MethodKeys {
     run: Option<Vec<String>>,
     webhook: Option<UrlTemplate<HttpUrl>>,
     webhook_file: Option<String>,
-    body: PayloadFormat,
+    body: Option<PayloadFormat>,
     smtp: Option<UrlTemplate<SmtpUrl>>,
     password: Option<Template>,
     password_file: Option<String>,
@@ -51,10 +51,10 @@ impl MethodKeys {
         match method {
             DeliveryMethod::Run(command) => MethodKeys { run: Some(command), ..empty },
             DeliveryMethod::Webhook { url, body } => {
-                MethodKeys { webhook: Some(url), body, ..empty }
+                MethodKeys { webhook: Some(url), body: Some(body), ..empty }
             }
             DeliveryMethod::WebhookFile { file, body } => {
-                MethodKeys { webhook_file: Some(file), body, ..empty }
+                MethodKeys { webhook_file: Some(file), body: Some(body), ..empty }
             }
             DeliveryMethod::Mail(mail) => MethodKeys {
                 smtp: Some(mail.server),
@@ -76,8 +76,8 @@ impl MethodKeys {
         if let Some(command) = self.run.as_mut().filter(|command| command.len() > 1) {
             command.splice(1.., [HIDDEN.to_string()]);
         }
-        if self.body.custom_template().is_some() {
-            self.body = PayloadFormat::Template(HIDDEN.to_string());
+        if let Some(body) = self.body.as_mut().filter(|body| body.custom_template().is_some()) {
+            *body = PayloadFormat::Template(HIDDEN.to_string());
         }
     }
 
@@ -94,8 +94,10 @@ impl MethodKeys {
         keys.url::<HttpUrl>("webhook", &mut self.webhook);
         keys.describe("a private file that contains the URL, instead of `webhook`");
         keys.path("webhook_file", &mut self.webhook_file);
-        keys.describe("the format of a webhook's body: see Webhooks below");
-        keys.text("body", &mut self.body, "a format or a template in quotes");
+        keys.describe(
+            "the format of a webhook's body; by default that of the URL's service, or else `json`",
+        );
+        keys.text::<PayloadFormat>("body", &mut self.body, "a format or a template in quotes");
         keys.describe("the mail server, instead of `run`: see E-mail below");
         keys.url::<SmtpUrl>("smtp", &mut self.smtp);
         keys.describe("the password of the user in `smtp`");
@@ -115,10 +117,10 @@ impl MethodKeys {
     /// because they are reported when the receiver is validated.
     fn into_method(self) -> DeliveryMethod {
         if let Some(url) = self.webhook {
-            return DeliveryMethod::Webhook { url, body: self.body };
+            return DeliveryMethod::Webhook { url, body: self.body.unwrap_or_default() };
         }
         if let Some(file) = self.webhook_file {
-            return DeliveryMethod::WebhookFile { file, body: self.body };
+            return DeliveryMethod::WebhookFile { file, body: self.body.unwrap_or_default() };
         }
         let Some(server) = self.smtp else {
             return DeliveryMethod::Run(self.run.unwrap_or_default());
@@ -146,7 +148,7 @@ impl Default for AlertRule {
             name: Name::default(),
             on: DEFAULT_EVENTS.to_vec(),
             is_on_given: false,
-            is_json_explicit: false,
+            infers_format: false,
             targets: vec![Pattern::any()],
             method: DeliveryMethod::Run(Vec::new()),
             headers: Vec::new(),
@@ -173,14 +175,12 @@ impl Entry for AlertRule {
         keys.describe("the targets to alert on: names or patterns");
         keys.string_list("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
 
-        if self.is_json_explicit {
-            keys.always(&["body"]);
-        }
         let mut method = MethodKeys::new(self.method.clone());
+        // An inferred format is displayed, but not saved.
+        method.body.take_if(|_| self.infers_format && !keys.hides_secrets());
         method.visit(keys);
+        self.infers_format = method.body.is_none();
         self.method = method.into_method();
-        self.is_json_explicit |=
-            keys.given("body").is_some() && self.format() == Some(&PayloadFormat::Json);
         keys.describe("additional headers for a webhook");
         keys.headers("headers", &mut self.headers);
         keys.describe(PROXY_DESCRIPTION);
@@ -238,7 +238,7 @@ impl Entry for AlertRule {
 /// Checks that a receiver has one delivery method, and no keys that belong to another.
 fn check_method_keys(object: &mut ParseContext<'_, '_>) {
     let mut methods = METHOD_KEYS.to_vec();
-    methods.retain(|key| object.value.get(key).is_some());
+    methods.retain(|key| object.given(key).is_some());
     let [method] = methods[..] else {
         object.problem(
             "an alert needs exactly one of \"run\", \"webhook\", \"webhook_file\" and \"smtp\"",
@@ -246,18 +246,19 @@ fn check_method_keys(object: &mut ParseContext<'_, '_>) {
         return;
     };
 
+    for other in METHOD_KEYS.into_iter().filter(|key| *key != method) {
+        object.exclude_keys(&[other]);
+    }
     if method == "smtp" {
-        object.problem_at_key("body", "this key only applies to a webhook");
+        object.refuse_keys(&["body"], "this key only applies to a webhook");
     } else {
-        for key in MAIL_KEYS {
-            object.problem_at_key(key, "this key only applies to e-mail, with \"smtp\"");
-        }
+        object.refuse_keys(&MAIL_KEYS, "this key only applies to e-mail, with \"smtp\"");
     }
     if matches!(method, "run" | "smtp") {
-        object.problem_at_key("headers", "this key only applies to a webhook");
+        object.refuse_keys(&["headers"], "this key only applies to a webhook");
     }
     if method == "run" {
-        object.problem_at_key("proxy", "this key only applies to a webhook or to e-mail");
+        object.refuse_keys(&["proxy"], "this key only applies to a webhook or to e-mail");
     }
 }
 
@@ -265,15 +266,12 @@ fn check_method_keys(object: &mut ParseContext<'_, '_>) {
 /// A login in a URL that contains environment variables is not checked.
 fn check_mail(mail: &MailSettings, object: &mut ParseContext<'_, '_>) {
     for key in ["from", "to"] {
-        if object.value.get(key).is_none() {
+        if object.given(key).is_none() {
             object.problem(format!("e-mail needs \"{key}\""));
         }
     }
-    if object.value.get("to").and_then(|to| to.array()).is_some_and(|to| to.is_empty()) {
+    if object.given("to").and_then(|to| to.array()).is_some_and(|to| to.is_empty()) {
         object.problem_at_key("to", "expected at least one e-mail address");
-    }
-    if mail.password.as_ref().is_some_and(|password| password.source().is_empty()) {
-        object.problem_at_key("password", "the password is empty");
     }
 
     if mail.password.is_some() && mail.password_file.is_some() {
@@ -281,7 +279,7 @@ fn check_mail(mail: &MailSettings, object: &mut ParseContext<'_, '_>) {
         return;
     }
     // Skip the login check if the password is invalid, to avoid reporting the same problem twice.
-    let is_password_invalid = mail.password.is_none() && object.value.get("password").is_some();
+    let is_password_invalid = mail.password.is_none() && object.given("password").is_some();
     let Some(endpoint) = mail.server.literal().filter(|_| !is_password_invalid) else { return };
     if let Err(message) = mail.check_login(endpoint.credentials.as_ref()) {
         object.problem_at_key("smtp", &message);
@@ -323,6 +321,9 @@ impl Default for ExportRule {
 }
 
 impl Entry for ExportRule {
+    const EXAMPLE: Option<&str> =
+        Some(r#"{ "name": "NAME", "influx": "http://HOST:8086/write?db=NAME" }"#);
+
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name", "influx"]);
         keys.describe("the export's name");

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::{Catalogue, Fleet, FleetTarget, Settings};
+use crate::config::script::TlsMode;
 use crate::model::{
     CERT_DAYS_DEFAULT, MonitoredTarget, RECOVERY_INTERVAL, Recheck, Rules, Target, Versioned, Wall,
     Want,
@@ -74,6 +75,9 @@ impl Fleet {
         shown.urgent.get_or_insert(self.is_urgent_by_default());
         shown.outage_after = self.outage_after(target.outage_after);
         let Some(timing) = target.kind.timing() else {
+            if target.exchange.is_tls_implied {
+                shown.exchange.tls = Some(TlsMode::Implicit);
+            }
             // `slow` is shown as it is configured, even for a closed port that ignores it.
             let rules = rules(self.settings_of(target), Want::Open);
             shown.settings = as_settings(&self.resolved(target), rules);
@@ -83,11 +87,9 @@ impl Fleet {
             }
             return shown;
         };
+        shown.kind = self.kind_with_zone(target);
         if let Some(check_in) = shown.kind.check_in_settings() {
             *check_in.grace = Some(timing.effective_grace());
-        }
-        if let Some(cron) = shown.kind.cron_mut() {
-            cron.zone = Some(cron.effective_zone());
         }
         shown
     }

@@ -1,19 +1,26 @@
 //! The `defaults` and `page` sections of a fleet file, and the settings that a target can inherit
 //! from `defaults`.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use crate::base::json::{Field, quote};
 use crate::base::text::needs_escaping;
 use crate::base::units::HttpUrl;
-use crate::config::parse_context::ParseContext;
+use crate::config::parse_context::{ParseContext, scalar};
 use crate::config::schema::{Entry, Keys};
 use crate::config::{
     AGENTS_MAX, CERT_DAYS, INTERVAL, PATTERNS_MAX, RESULTS, RETRIES, SLOW, TARGETS_EXPECTED,
-    TIMEOUT,
+    TIMEOUT, TIMEOUT_MIN, integer_in_range,
 };
 use crate::model::DownWhen;
 use crate::model::maintenance::Pattern;
+
+/// The intervals that can be written without a unit. A larger number is probably in milliseconds.
+pub(super) const PLAIN_INTERVALS: RangeInclusive<Duration> =
+    Duration::from_secs(1)..=Duration::from_secs(3600);
+/// The same for timeouts.
+const PLAIN_TIMEOUTS: RangeInclusive<Duration> = TIMEOUT_MIN..=Duration::from_secs(60);
 
 /// Settings that can appear both in `defaults` and in a target. A field is `None` if its key is
 /// absent. The fields are documented in the methods that parse them.
@@ -37,9 +44,9 @@ impl Settings {
     /// Parses or serializes the keys that control how a target is probed.
     pub(super) fn visit_probe_keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.describe("time between probes");
-        keys.duration("interval", &mut self.interval, INTERVAL);
+        keys.duration_or_seconds("interval", &mut self.interval, INTERVAL, PLAIN_INTERVALS);
         keys.describe("time limit of a probe, including retries; at most the interval. With a URL, a script or `tls`, the default is 9s, of which at most 3s may be spent connecting");
-        keys.duration("timeout", &mut self.timeout, TIMEOUT);
+        keys.duration_or_seconds("timeout", &mut self.timeout, TIMEOUT, PLAIN_TIMEOUTS);
         keys.describe("extra attempts to connect, ping or query DNS; an HTTP 500 isn't retried, and `down_after` delays an outage");
         keys.number("retries", &mut self.retries, RETRIES);
     }
@@ -57,7 +64,12 @@ impl Settings {
         keys.describe(
             "the interval while confirming a state change; by default a quarter of `interval`",
         );
-        keys.duration("retry_interval", &mut self.retry_interval, INTERVAL);
+        keys.duration_or_seconds(
+            "retry_interval",
+            &mut self.retry_interval,
+            INTERVAL,
+            PLAIN_INTERVALS,
+        );
         keys.describe(
             "how many agents must see the target down; agents without results do not count",
         );
@@ -149,6 +161,8 @@ impl PageSettings {
 }
 
 impl Entry for PageSettings {
+    const EXAMPLE: Option<&str> = Some(r#"{ "title": "TEXT" }"#);
+
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         let expected = "text in quotes";
         keys.describe("the page's title");
@@ -203,10 +217,14 @@ pub(super) fn check_single_line(text: &str, len_max: usize) -> Result<String, St
 }
 
 fn read_down_when(cx: &mut ParseContext<'_, '_>) -> Option<DownWhen> {
-    let quorum = DownWhen::read(&cx.value).ok().filter(|quorum| match quorum {
-        DownWhen::AtLeast(count) => (1..=AGENTS_MAX).contains(&(*count as usize)),
-        _ => true,
-    });
+    let quorum = match &*scalar(cx.value) {
+        "all" => Some(DownWhen::All),
+        "majority" => Some(DownWhen::Majority),
+        "any" => Some(DownWhen::Any),
+        count => {
+            integer_in_range(count.parse().ok(), 1..=AGENTS_MAX as u32).ok().map(DownWhen::AtLeast)
+        }
+    };
     cx.or_report(quorum.ok_or("expected \"all\", \"majority\", \"any\" or a number of agents"))
 }
 

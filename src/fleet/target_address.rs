@@ -53,6 +53,16 @@ const SCHEMES: &[Scheme] = &[
     Scheme { name: "rdp", preset: None, port: 3389, tls_port: None },
 ];
 
+/// The ports without a scheme of their own that start with TLS: DNS, SIP, syslog, IRC, and the usual
+/// ones of web servers, Kubernetes and Proxmox.
+const OTHER_TLS_PORTS: [u16; 8] = [853, 5061, 6514, 6697, 8443, 9443, 6443, 8006];
+
+/// Returns whether servers at `port` usually expect a TLS handshake first.
+pub(super) fn starts_with_tls(port: u16) -> bool {
+    let is_tls_port = |scheme: &Scheme| scheme.tls_port == Some(port) && scheme.port != port;
+    SCHEMES.iter().any(is_tls_port) || OTHER_TLS_PORTS.contains(&port)
+}
+
 /// The URL schemes that name a kind of check or a transport, rather than an application protocol.
 const CHECK_SCHEMES: [&str; 5] = ["tcp", "tls", "ping", "icmp", "dns"];
 /// Schemes of real protocols that resemble a supported scheme, and must not be reported as
@@ -112,7 +122,7 @@ pub fn unspoken_scheme(text: &str) -> Option<String> {
 /// Returns a message if `text` contains a URL whose scheme looks misspelled, or is that of a UDP
 /// service. That could otherwise go unnoticed, because the parser treats an unknown scheme as a
 /// plain TCP check.
-pub fn scheme_problem(text: &str) -> Option<String> {
+fn scheme_problem(text: &str) -> Option<String> {
     let scheme = unspoken_scheme(text)?;
     if has_udp_scheme(text) {
         return Some(format!("{scheme}:// needs UDP, which can't be checked; {SCHEMES_HINT}"));
@@ -126,6 +136,29 @@ pub fn scheme_problem(text: &str) -> Option<String> {
     Some(format!(
         "{scheme}:// would only check that the port is open: did you mean {similar}://? If not, write HOST:PORT"
     ))
+}
+
+/// Returns a message if `text` contains a URL that is valid, but wouldn't check what it is meant to.
+pub fn url_problem(text: &str) -> Option<String> {
+    if has_password_as_port(text) {
+        return Some(UNENCODED_PASSWORD.to_string());
+    }
+    scheme_problem(text)
+}
+
+/// Returns whether `text` contains a URL such as `postgres://shop:1984?winter@db`, in which a user and
+/// the start of a password pass for the host and the port. An `@` is harmless in the path of an HTTP
+/// URL, and in the value of a parameter.
+fn has_password_as_port(text: &str) -> bool {
+    let (_, rest) = text.split_once("://").unwrap_or_default();
+    let Some((login, _)) = rest.split(' ').next().and_then(|rest| rest.split_once('@')) else {
+        return false;
+    };
+    let (authority, tail) = login.split_at(login.find(['/', '?', '#']).unwrap_or(login.len()));
+    let is_http = matches!(scheme_in(text).as_deref(), Some("http" | "https" | "ws" | "wss"));
+    let is_in_value = tail.split_once('?').is_some_and(|(_, query)| query.contains('='));
+    let is_harmless = tail.is_empty() || is_in_value || (is_http && tail.starts_with('/'));
+    authority.contains(':') && !authority.starts_with('[') && !is_harmless
 }
 
 /// The probe settings that a URL scheme implies.
@@ -208,9 +241,7 @@ pub fn parse_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
         return Err("expected one target, not several".to_string());
     }
     let scheme = scheme.to_ascii_lowercase();
-    // For backward compatibility, `dns://HOST:PORT` without a name to look up is a TCP check.
-    let is_dns_port = rest.trim_end_matches('/').parse::<HostPort>().is_ok();
-    if matches!(scheme.as_str(), "ping" | "icmp") || (scheme == "dns" && !is_dns_port) {
+    if matches!(scheme.as_str(), "ping" | "icmp" | "dns") {
         return Ok((text.parse()?, Exchange::default()));
     }
     let (endpoint, exchange) = parse_url(&scheme, rest)?;
@@ -220,6 +251,12 @@ pub fn parse_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
 /// Parses an address or a URL that a user typed. Unlike [`parse_address`], it refuses
 /// addresses that are valid but unlikely to check what the user means.
 pub fn parse_typed_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
+    url_problem(text).map_or_else(|| parse_written_address(text), Err)
+}
+
+/// Like [`parse_typed_address`], for a fleet file. That still loads if a password passes for a port, so
+/// that its other targets are monitored.
+pub(super) fn parse_written_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
     if let Some(message) = scheme_problem(text) {
         return Err(message);
     }
@@ -365,7 +402,7 @@ pub fn default_target_name(address: &HostPort) -> String {
 pub fn default_name_for(address: &TargetAddress) -> String {
     let suffix = match address.kind {
         CheckKind::Ping => "ping",
-        CheckKind::Dns(_) => "dns",
+        CheckKind::Dns(_) if !address.kind.is_unnamed_query() => "dns",
         CheckKind::Heartbeat(_) | CheckKind::Cron(_) => {
             let name = address.to_string().replace('*', "x").replace('@', "");
             return truncate(&name, NAME_LEN_MAX).replace([':', ' ', ',', '/'], "-");
@@ -466,8 +503,8 @@ mod tests {
             ("printer ping://10.0.0.7 80", "expected no port after ping://10.0.0.7"),
             ("udp dns://ns/udp?class=IN;type=MX", "udp dns://ns/udp?type=MX"),
             ("dns://ns:5353/example.org", "ns-dns dns://ns:5353/example.org"),
-            ("dns://ns:53", "ns-53 ns:53"),
-            ("dns://ns:53/", "ns-53 ns:53"),
+            ("dns://ns:53", "ns-53 dns://ns:53"),
+            ("dns://ns:53/", "ns-53 dns://ns:53"),
             ("https://me:a/b@h", "expected %2F, %3F and %23 for /, ? and # in a password"),
             ("a=http://me:p@ss#1@h/", UNENCODED_PASSWORD),
             ("a=http://me:p@ss@h/@user", "a h:80"),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::assignment::Assignment;
 use super::settings::{Settings, outage_after_key, title_key, urgent_key};
-use super::target_address::default_name_for;
+use super::target_address::{default_name_for, starts_with_tls};
 use crate::base::units::{Family, HostPort};
 use crate::config::kind_keys::{address_key, answer_key, check_kind};
 use crate::config::parse_context::ParseContext;
@@ -38,6 +38,8 @@ pub struct FleetTarget {
     pub was: Option<Name>,
     /// The text that people read instead of the name. It is outside text, and must be escaped.
     pub title: Option<String>,
+    /// Whether the target has `"tls": false` where its `cert_days` would turn TLS on.
+    pub declines_tls: bool,
     /// Whether the probes are stopped.
     pub paused: bool,
     pub goal: Option<TargetGoal>,
@@ -94,9 +96,31 @@ impl FleetTarget {
             suffix.strip_prefix('-').is_some_and(|number| number.parse::<u32>().is_ok());
         suffix.is_empty() || (is_numbered && matches!(self.kind, CheckKind::Dns(_)))
     }
+
+    /// Turns on TLS if the target would only connect to a port that starts with it, although its own
+    /// `cert_days` shows that the certificate is meant.
+    fn imply_tls(&mut self, keys: &mut Keys<'_, '_>) {
+        let only_connects = self.kind == CheckKind::Tcp
+            && self.want == Want::Open
+            && self.exchange.tls.is_none()
+            && self.exchange.script.is_none();
+        if !only_connects
+            || self.settings.cert_days <= Some(0)
+            || !starts_with_tls(self.address.port)
+        {
+            return;
+        }
+        self.declines_tls |= keys.given("tls").is_some();
+        self.exchange.is_tls_implied = !self.declines_tls;
+        if self.declines_tls {
+            keys.add_written("tls", false.to_string(), true);
+        }
+    }
 }
 
 impl Entry for FleetTarget {
+    const EXAMPLE: Option<&str> = Some(r#"{ "name": "NAME", "address": "HOST:443" }"#);
+
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         let has_timing_key = self.has_timing_key(keys);
         keys.require(if has_timing_key { &["name"] } else { &["name", "address"] });
@@ -118,6 +142,7 @@ impl Entry for FleetTarget {
             self.exchange.keys(keys);
             answer_key(keys, &mut self.kind);
             self.settings.visit_rule_keys(keys);
+            self.imply_tls(keys);
             keys.describe("whether its failures are excused while the site's internet is down");
             keys.flag("needs_line", &mut self.settings.needs_line);
         }
@@ -138,7 +163,7 @@ impl Entry for FleetTarget {
         keys.describe(
             "its uptime goal, instead of its group's; `false` lists it without a verdict",
         );
-        keys.field("goal", &mut self.goal);
+        keys.scalar::<TargetGoal>("goal", &mut self.goal);
         keys.describe("the previous name; keeps the history when both name and address change");
         keys.text::<Name>("was", &mut self.was, name_expected);
         let mut has_alerts = !self.has_alerts_off;

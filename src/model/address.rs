@@ -20,6 +20,8 @@ use crate::base::units::{
 /// whose address lacks one. Nothing connects to this port.
 const PING_PLACEHOLDER_PORT: u16 = 7;
 const DNS_PORT: u16 = 53;
+/// The port of DNS over TLS, which answers no query over UDP.
+const DNS_TLS_PORT: u16 = 853;
 
 const PING_EXPECTED: &str = "expected ping://HOST without a port, such as \"ping://10.0.0.7\"";
 const DNS_EXPECTED: &str = "expected dns://SERVER/NAME such as \"dns://10.0.0.2/example.org\"";
@@ -81,6 +83,18 @@ impl TargetAddress {
     /// Parses the part of a DNS URI (RFC 4501) that follows `dns://`.
     fn dns(text: &str) -> Result<TargetAddress, String> {
         refuse_variable_in_host(text)?;
+        // A host name alone could be the server or the name to look up.
+        let server = text.trim_end_matches('/');
+        let at_ip = with_port(server, DNS_PORT).filter(|endpoint| endpoint.literal().is_some());
+        if let Some(endpoint) = at_ip.or_else(|| server.parse().ok()) {
+            if endpoint.port == DNS_TLS_PORT {
+                return Ok(endpoint.into());
+            }
+            return Ok(TargetAddress {
+                endpoint,
+                kind: CheckKind::Dns(DnsCheck::unnamed().into()),
+            });
+        }
         let (server, question) = text.split_once('/').ok_or(DNS_EXPECTED)?;
         if question.is_empty() || question.starts_with('?') {
             return Err(DNS_EXPECTED.to_string());
@@ -134,6 +148,7 @@ impl fmt::Display for TargetAddress {
         let TargetAddress { endpoint, kind } = self;
         match kind {
             CheckKind::Ping => f.pad(&format!("ping://{}", url_host(&endpoint.host))),
+            CheckKind::Dns(check) if !check.is_named => f.pad(&format!("dns://{endpoint}")),
             CheckKind::Dns(check) if endpoint.port == DNS_PORT => {
                 f.pad(&format!("dns://{}/{check}", url_host(&endpoint.host)))
             }
@@ -189,7 +204,7 @@ mod tests {
             ("ping://10.0.0.300", "ping://HOST"),
             ("ping://a b", "ping://HOST"),
             ("ping://a/b", "ping://HOST"),
-            ("dns://10.0.0.2", "dns://SERVER/NAME"),
+            ("dns://example.org", "dns://SERVER/NAME"),
             ("dns://10.0.0.2/?type=A", "dns://SERVER/NAME"),
             ("dns:///example.org", "dns://SERVER/NAME"),
             ("dns://ns:0/example.org", "dns://SERVER/NAME"),

@@ -69,6 +69,11 @@ impl CheckKind {
         }
     }
 
+    /// Returns whether this is the check of `dns://HOST:PORT`, which has no name to look up.
+    pub(crate) fn is_unnamed_query(&self) -> bool {
+        matches!(self, Self::Dns(check) if !check.is_named)
+    }
+
     /// Returns when a heartbeat's check-ins are due, or `None` for a kind without check-ins.
     pub(crate) fn timing(&self) -> Option<Timing> {
         match self {

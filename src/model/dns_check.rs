@@ -52,9 +52,17 @@ pub struct DnsCheck {
     pub record_type: RecordType,
     /// A record that must be in the reply, as the user wrote it.
     pub answer: Option<String>,
+    /// Whether the user chose the name. If not, any reply but SERVFAIL shows that the server works.
+    pub is_named: bool,
 }
 
 impl DnsCheck {
+    /// Returns the check of an address without a name. It asks for the root's name servers, which a
+    /// resolver knows and an authoritative server refuses.
+    pub(super) fn unnamed() -> DnsCheck {
+        DnsCheck { name: ".".into(), record_type: RecordType::Ns, answer: None, is_named: false }
+    }
+
     /// Parses `NAME[?type=TYPE]`. As in RFC 4501, the type may be a number, and a `class=IN`
     /// parameter is accepted.
     pub(super) fn parse_question(text: &str) -> Result<DnsCheck, String> {
@@ -72,7 +80,8 @@ impl DnsCheck {
                 _ => return Err("expected only a type after the name, as in ?type=AAAA".into()),
             }
         }
-        Ok(DnsCheck { name, record_type: record_type.unwrap_or(RecordType::A), answer: None })
+        let record_type = record_type.unwrap_or(RecordType::A);
+        Ok(DnsCheck { name, record_type, answer: None, is_named: true })
     }
 
     /// Checks that `text` is a valid expected answer for this check's record type.

@@ -76,12 +76,22 @@ pub enum TargetGoal {
     Exempt,
 }
 
+impl FromStr for TargetGoal {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<TargetGoal, String> {
+        if text == "false" {
+            return Ok(TargetGoal::Exempt);
+        }
+        text.parse().map(TargetGoal::Own).map_err(|expected| format!("{expected}, or false"))
+    }
+}
+
 impl Field for TargetGoal {
     fn read(value: &Value<'_>) -> Result<TargetGoal, String> {
         match value.kind() {
             Kind::Bool(false) => Ok(TargetGoal::Exempt),
-            Kind::Number(text) => text.parse().map(TargetGoal::Own),
-            _ => Err("expected a percentage or false".to_string()),
+            _ => Goal::read(value).map(TargetGoal::Own),
         }
     }
 

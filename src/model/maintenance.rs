@@ -251,12 +251,13 @@ impl Weekly {
 }
 
 fn day_index(name: &str) -> Option<usize> {
-    DAYS.iter().position(|day| *day == name)
+    DAYS.iter().position(|day| day.eq_ignore_ascii_case(name))
 }
 
 /// Parses a list such as `Mon-Wed,Sat` into a bit mask. A range may wrap around the end of the
-/// week.
+/// week, and `daily` is all of it.
 fn parse_days(text: &str) -> Option<u8> {
+    let text = if text.eq_ignore_ascii_case("daily") { "Mon-Sun" } else { text };
     let mut days = 0u8;
     for part in text.split(',') {
         let (first, last) = part.split_once('-').unwrap_or((part, part));
@@ -283,7 +284,8 @@ impl FromStr for Weekly {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Weekly, String> {
-        let expected = "expected days and times such as \"Sun 02:00-04:00\" or \"Mon-Fri 22:00-06:00\", in UTC or in a \"zone\"";
+        let expected =
+            "expected days and times such as \"Sun 02:00-04:00\" or \"Mon-Fri 22:00-06:00\"";
         let weekly = Weekly::parse(text).ok_or(expected)?;
         // `9:00-5:00` is more likely to mean office hours than 20 hours.
         let lacks_zero = text.rsplit(' ').next().is_some_and(|times| times.len() < 11);
@@ -314,9 +316,12 @@ pub struct Maintenance {
     /// The weekly schedule, or `None` for a one-off window, whose times are in `span`.
     pub weekly: Option<Weekly>,
     pub span: Span,
-    /// The time zone as written in the fleet file. `None` means UTC.
+    /// Whether `span` was written with a `Z` or an offset, so that no zone applies to it.
+    pub is_utc: bool,
+    /// The time zone as written in the fleet file.
     pub zone: Option<String>,
-    /// The time zone rules for `zone`, or `None` until the zone file has been loaded.
+    /// The time zone that applies: `zone` once it is loaded, or else that of the targets. `None`
+    /// means UTC.
     pub clock: Option<Zone>,
     /// Whether downtime in this window is excluded from availability.
     pub exclude: bool,
@@ -325,6 +330,11 @@ pub struct Maintenance {
 }
 
 impl Maintenance {
+    /// Returns the name of the window's own or inherited time zone.
+    pub fn zone_name(&self) -> Option<&str> {
+        self.zone.as_deref().or(self.clock.as_ref().map(Zone::name))
+    }
+
     /// Returns the first occurrence that ends after `at`, if any.
     pub fn next(&self, at: Wall) -> Option<Span> {
         let zone = self.clock.as_ref();
@@ -401,7 +411,7 @@ mod tests {
         for bad in [
             "",
             "Sun",
-            "sun 02:00-04:00",
+            "Su 02:00-04:00",
             "Sun 2:0-4:0",
             "Sun 02:00",
             "Sun 24:00-01:00",

@@ -21,11 +21,13 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Timeout for the connection with which [`stop`] wakes the accept loop.
 const WAKE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Parses a listening address from the command line.
+/// Parses a listening address from the command line. A port alone is on loopback.
 ///
 /// Host names are rejected, so that a resolver can't influence where the program listens.
 pub fn parse_address(text: &str) -> Result<SocketAddr, String> {
-    text.parse().map_err(|_| "expected IP:PORT such as \"127.0.0.1:65432\"".to_string())
+    let on_loopback = text.parse().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
+    let address = on_loopback.or_else(|_| text.parse());
+    address.map_err(|_| "expected IP:PORT such as \"127.0.0.1:65432\", or a port".to_string())
 }
 
 /// Returns whether `ip` is assigned to this host.
@@ -270,7 +272,8 @@ mod tests {
     #[test]
     fn listen_addresses_are_checked_and_named_in_errors() {
         assert!(parse_address("[::1]:0").is_ok());
-        for bad in ["", "localhost:1", "127.0.0.1", ":1", "127.0.0.1:65536"] {
+        assert_eq!(parse_address("9000"), parse_address("127.0.0.1:9000"));
+        for bad in ["", "65536", "localhost:1", "127.0.0.1", ":1", "127.0.0.1:65536"] {
             assert!(parse_address(bad).unwrap_err().starts_with("expected IP:PORT"));
         }
         let held = bind("127.0.0.1:0".parse().unwrap()).unwrap();

@@ -148,7 +148,7 @@ pub fn new_token() -> Result<String> {
 }
 
 fn address_option(options: &str, name: &str) -> Option<SocketAddr> {
-    option_value(options, name)?.parse().ok()
+    super::listen::parse_address(option_value(options, name)?).ok()
 }
 
 /// Returns `options` with an HTTP server that other hosts can reach, and with a token. Fails if the

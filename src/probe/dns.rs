@@ -16,6 +16,9 @@ use crate::sys::clock;
 /// The maximum number of unexpected records that a failure lists.
 const LISTED_RECORDS_MAX: usize = 4;
 
+/// Some servers fail or ignore queries about other zones than their own.
+const UNNAMED_HINT: &str = "; to ask for a name, write dns://SERVER/NAME";
+
 /// A query that has been sent over UDP.
 struct SentQuery {
     query: Query,
@@ -50,9 +53,12 @@ fn ask_addresses(
     loop {
         let now = clock::mono();
         let deadline = now.after(attempts.deadline.since(now) / remaining.len() as u32);
-        let finding = ask_address(target, check, remaining[0], attempts.rounds, deadline)?;
+        let mut finding = ask_address(target, check, remaining[0], attempts.rounds, deadline)?;
         remaining = &remaining[1..];
         if finding.round_trip.is_some() || remaining.is_empty() {
+            if let Some(failure) = finding.failure.as_mut().filter(|_| !check.is_named) {
+                failure.text += UNNAMED_HINT;
+            }
             return Ok(finding);
         }
     }
@@ -78,7 +84,7 @@ fn ask_address(
     };
 
     let SentQuery { query, at } = &sent[response.index];
-    let problem = if response.reply.is_truncated {
+    let problem = if response.reply.is_truncated && check.is_named {
         match transport::ask_over_tcp(addr, query, deadline) {
             Ok((reply, message)) => find_problem(check, query, reply, &message),
             Err(error) if is_exhaustion(&error) => return Err(describe(&error)),
@@ -162,6 +168,9 @@ fn describe(error: &io::Error) -> String {
 /// reply.
 fn find_problem(check: &DnsCheck, query: &Query, reply: Reply, message: &[u8]) -> Option<String> {
     let code = reply.code;
+    if !check.is_named {
+        return (code == ResponseCode::SERVFAIL).then(|| code.to_string());
+    }
     let answers = query.parse_answers(message);
     if code != ResponseCode::NOERROR {
         // The response code applies to the last name in a chain of aliases (RFC 6604).
@@ -188,4 +197,24 @@ fn find_problem(check: &DnsCheck, query: &Query, reply: Reply, message: &[u8]) -
         ),
         _ => format!("{code}, but no {record_type} record"),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{CheckKind, TargetAddress};
+
+    #[test]
+    fn a_query_without_a_name_fails_only_with_servfail() {
+        let address: TargetAddress = "dns://h:53".parse().unwrap();
+        let CheckKind::Dns(check) = address.kind else { panic!("no DNS check") };
+        let query = Query::new(7, &check.name, check.record_type).unwrap();
+        for code in 0..=5 {
+            // The header of a reply, and the question for the root's name servers.
+            let message = [0, 7, 0x80, code, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 1];
+            let reply = query.parse_reply(&message).unwrap();
+            let problem = find_problem(&check, &query, reply, &message);
+            assert_eq!(problem.as_deref(), (code == 2).then_some("SERVFAIL"));
+        }
+    }
 }

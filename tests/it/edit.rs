@@ -278,11 +278,10 @@ fn a_new_webhook_gets_the_format_of_its_service_and_an_old_one_a_hint() {
         ("b webhook=https://ntfy.sh/a body=json", "json", ""),
         ("b webhook=https://ntfy.sh/b", "json", "set alert:b body=ntfy"),
         ("c webhook=https://slack-bridge.lan/", "", "gets the format json"),
-        (
-            "f webhook=http://127.0.0.1:9/message?token=t",
-            "",
-            "gotify, pushover or a template, run: ",
-        ),
+        ("c webhook=https://slack-bridge.lan/message?token=t", "", ""),
+        ("c webhook=https://ntfy.sh/c", "ntfy", ""),
+        ("f webhook=http://127.0.0.1:9/message?token=t", "gotify", ""),
+        ("g webhook=http://127.0.0.1:9/a", "", "gotify, pushover or a template, run: "),
         ("d webhook=https://events.pagerduty.com/a", "", "/v2/enqueue is missing"),
     ] {
         let line = format!("set alert:{settings}");
@@ -302,9 +301,21 @@ fn a_new_webhook_gets_the_format_of_its_service_and_an_old_one_a_hint() {
 }
 
 #[test]
+fn status_takes_only_the_file_of_the_running_manager() {
+    let site = Site::new(1);
+    let _manager = serve(&site, &[]);
+    let status = |file: &str| {
+        let path = site.path(file);
+        command(&site, &["status", "--config", path.to_str().unwrap()])
+    };
+    status("fleet.json").code(0).stdout_has("t0");
+    status("other.json").code(1).stderr_has("the running manager uses");
+}
+
+#[test]
 fn validate_takes_its_file_like_other_commands() {
     let site = Site::new(1);
     write_fleet(&site);
-    command(&site, &["validate"]).code(0).stdout_has("ok: 1 agent, 1 target");
+    command(&site, &["validate"]).code(0).stdout_has("ok: 1 target");
     command(&site, &["validate", "other.json"]).code(2).stderr_has("FILE or --config");
 }

@@ -79,7 +79,7 @@ fn a_manager_starts_with_the_last_fleet_if_its_file_is_damaged() {
         manager.kill();
         fs::write(&path, damaged).unwrap();
         manager = site.serve(&[]);
-        manager.stderr.line("monitoring 2 targets from 1 agent");
+        manager.stderr.line("monitoring 2 targets");
         manager.stderr.line("fleet.json: not loaded; the previous configuration stays active");
         manager.stderr.line("fleet.json:1:");
         let status = site.reading(&["status"]);

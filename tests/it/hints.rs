@@ -261,29 +261,6 @@ fn a_second_agent_starts_and_is_added_beside_the_first() {
 }
 
 #[test]
-fn a_webhook_without_the_body_of_its_service_is_pointed_out() {
-    const WARNING: &str = r#"give it "body": "ntfy""#;
-    let site = Site::new(0);
-    // The proxy keeps the test message on this host.
-    let fleet = format!(
-        r#"{{"alerts": [{{"name": "a", "webhook": "http://ntfy.invalid/a", "proxy": "http://{}:9"}}]}}"#,
-        own_loopback()
-    );
-    fs::write(dir(&site).join("fleet.json"), fleet).unwrap();
-    run(&mut manager(&site, &["validate"])).code(0).stdout_has(WARNING);
-    run(&mut manager(&site, &["alert", "test", "a"])).code(1).stderr_has(WARNING);
-    Running::start(&mut manager(&site, &["serve"])).stderr.line(WARNING);
-
-    for (setting, warns) in
-        [("body=json", false), ("repeat=1h", false), ("body=", true), ("body=ntfy", false)]
-    {
-        run(&mut manager(&site, &["set", "alert:a", setting])).code(0);
-        let validated = run(&mut manager(&site, &["validate"]));
-        assert_eq!(validated.stdout.contains(WARNING), warns, "{setting}: {validated}");
-    }
-}
-
-#[test]
 fn validate_says_how_to_protect_a_password() {
     let site = Site::new(0);
     let path = dir(&site).join("fleet.json");

@@ -151,7 +151,9 @@ fn keys(name: &str, file: &str, path: &str, usual: &[Setting], but: &[Setting]) 
     let missing: Vec<String> = problems_of(file, "{}").into_iter().map(|(_, text)| text).collect();
     table(name, |_| {
         let row = |[key, value, meaning]: &Setting| {
-            let takes = expected(file, path, key, "null").unwrap_or_default();
+            let takes =
+                ["{}", "true"].into_iter().find_map(|wrong| expected(file, path, key, wrong));
+            let takes = takes.unwrap_or_default();
             let takes = match takes.split(" such as ").next().unwrap_or_default() {
                 "a duration" => {
                     let range = expected(file, path, key, "\"99999d\"").unwrap();

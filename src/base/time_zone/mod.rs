@@ -110,7 +110,7 @@ impl FromStr for Zone {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Zone, String> {
-        if text == UTC {
+        if text.eq_ignore_ascii_case(UTC) {
             return Ok(Zone::default());
         }
         if text.len() > NAME_LEN_MAX {
@@ -137,7 +137,7 @@ impl Zone {
     /// Validates a time zone name or POSIX `TZ` rule from the configuration. The error describes
     /// the expected syntax.
     pub fn check(text: &str) -> Result<String, String> {
-        text.parse::<Zone>().map(|_| text.to_string())
+        text.parse::<Zone>().map(|zone| zone.name().to_string())
     }
 
     /// Parses a POSIX `TZ` rule, and uses the rule as the zone's name.

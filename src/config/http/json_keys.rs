@@ -1,10 +1,10 @@
 //! Reads and writes the keys `json` and `json_tests` of an HTTP check.
 
-use crate::base::json::{Member, Value};
+use crate::base::json::{self, Member, Value};
 use crate::config::headers::write_members;
-use crate::config::parse_context::ParseContext;
+use crate::config::parse_context::{ParseContext, scalar};
 use crate::config::schema::Keys;
-use crate::model::http::{JsonTest, compact_json};
+use crate::model::http::{JsonOperator, JsonTest, compact_json};
 use crate::model::script::TEXT_BYTES_MAX;
 
 const FIELDS_MAX: usize = 32;
@@ -89,7 +89,11 @@ fn read_test(
     others: &[JsonTest],
 ) -> Result<JsonTest, String> {
     let operator = name.parse().map_err(|expected| format!("unknown test; {expected}"))?;
-    let test = JsonTest::new(path, Some(operator), operand)?;
+    // These two compare with a value of any type, so quotes make a difference.
+    let is_literal = matches!(operator, JsonOperator::Not | JsonOperator::Contains);
+    let unquoted = scalar(operand);
+    let unquoted = json::parse(unquoted.as_bytes()).ok().filter(|_| !is_literal);
+    let test = JsonTest::new(path, Some(operator), unquoted.unwrap_or(operand))?;
     match others.iter().find_map(|other| test.contradiction(other).or(other.contradiction(&test))) {
         Some(contradiction) => Err(contradiction.to_string()),
         None => Ok(test),

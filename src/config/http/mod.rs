@@ -8,9 +8,9 @@ mod json_keys;
 use std::sync::Arc;
 
 use super::headers::{read_headers, write_members};
-use super::parse_context::ParseContext;
+use super::parse_context::{ParseContext, scalar};
 use super::schema::{Entry, Keys, spaced_list, to_json_line, write_secret};
-use crate::base::json::{Kind, quote};
+use crate::base::json::quote;
 use crate::base::secret::{
     Credentials, Environment, FreeText, HEADERS_MAX, HeaderTemplate, Secret, SecretHeader,
     Template, Written, is_plain_header,
@@ -61,10 +61,17 @@ pub fn login_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
         let kind = if has_password { Written::User } else { Written::Password };
         write_secret(kind, user, hides_user)
     };
-    keys.key("user", &mut preset.user, |cx| cx.secret(check_user), write);
+    let read = |cx: &mut ParseContext<'_, '_>| cx.secret(check_user);
+    // Either part of a login may be empty, because the other one may be a token.
+    if preset.is_http() && keys.given_or_empty("password").is_some() {
+        keys.key_or_empty("user", &mut preset.user, read, write);
+    } else {
+        keys.key("user", &mut preset.user, read, write);
+    }
     keys.describe("the password of `user`");
     let write = |it: &Template| write_secret(Written::Password, it.source(), hides_secrets);
-    keys.key("password", &mut preset.http.password, |cx| cx.secret(parse_password), write);
+    keys.key_or_empty("password", &mut preset.http.password, |cx| cx.secret(parse_password), write);
+    preset.http.password.take_if(|it| it.source().is_empty() && preset.user.is_none());
 }
 
 fn check_user(text: &str) -> Result<String, String> {
@@ -98,9 +105,8 @@ pub fn set_login(preset: &mut Preset, user_info: &str) -> Result<(), String> {
 pub fn check_preset(preset: &Preset, object: &mut ParseContext<'_, '_>) {
     let options = &preset.http;
     if options.method.as_deref() == Some("HEAD") {
-        for key in ["body", "body_absent", "json", "json_tests"] {
-            object.problem_at_key(key, "the response to HEAD has no body; remove \"method\"");
-        }
+        let keys = ["body", "body_absent", "json", "json_tests"];
+        object.refuse_keys(&keys, "the response to HEAD has no body; remove \"method\"");
     }
     let Some(user) = &preset.user else {
         object.problem_at_key("password", "this key requires \"user\"");
@@ -278,7 +284,7 @@ fn request_body_key(keys: &mut Keys<'_, '_>, slot: &mut Option<Secret>) {
     // Treat the request body as a secret, because it often contains a login.
     let hides_secrets = keys.hides_secrets();
     let write = |body: &Secret| write_secret(Written::Body, body.expose(), hides_secrets);
-    keys.key("request_body", slot, |cx| cx.secret(parse_request_body), write);
+    keys.key_or_empty("request_body", slot, |cx| cx.secret(parse_request_body), write);
 }
 
 fn content_keys(
@@ -305,11 +311,11 @@ fn parse_request_body(text: &str) -> Result<Secret, String> {
 
 fn check_method(text: &str) -> Result<String, String> {
     let is_valid = (1..=METHOD_BYTES_MAX).contains(&text.len())
-        && text.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'-');
+        && text.bytes().all(|byte| byte.is_ascii_alphabetic() || byte == b'-');
     if !is_valid {
-        return Err("expected a method in upper case, such as \"POST\"".to_string());
+        return Err("expected a method such as \"POST\"".to_string());
     }
-    Ok(text.to_string())
+    Ok(text.to_ascii_uppercase())
 }
 
 /// Validates the path and query of a request.
@@ -365,11 +371,7 @@ fn read_statuses(cx: &mut ParseContext<'_, '_>) -> Option<Vec<StatusPattern>> {
 }
 
 fn read_status(cx: &mut ParseContext<'_, '_>) -> Option<StatusPattern> {
-    let status = match cx.value.kind() {
-        Kind::Number(text) => text.parse(),
-        _ => cx.value.str().unwrap_or_default().parse(),
-    };
-    cx.or_report(status)
+    cx.or_report(scalar(cx.value).parse())
 }
 
 fn write_statuses(statuses: &[StatusPattern]) -> String {
@@ -485,7 +487,7 @@ mod tests {
             (r#""request_body": {"password": "hunter2"}"#, "expected text in quotes"),
             (r#""body": ["a", "b"]"#, "expected one exact text"),
             (r#""body_absent": ["a", "b"]"#, "expected one exact text"),
-            (r#""method": "get""#, "in upper case"),
+            (r#""method": "GET /""#, "a method such as"),
             (r#""method": "HEAD", "body": "x""#, "has no body"),
             (r#""status": []"#, "at least one status"),
             (r#""status": ["6xx"]"#, "a class such as \"2xx\""),
@@ -494,7 +496,7 @@ mod tests {
             (r#""json": {"$.a": 1}"#, "without \"$.\""),
             (r#""json_tests": {"a": 1}"#, "for equality, use \"json\""),
             (r#""json_tests": {"a": {"matches": "x"}}"#, "unknown test"),
-            (r#""json_tests": {"a": {"max": "1"}}"#, "without quotes"),
+            (r#""json_tests": {"a": {"max": "a"}}"#, "expected a number"),
             (r#""json_tests": {"a": {"min_length": -1}}"#, "whole number"),
             (r#""json_tests": {"a": {"min": 10, "max": 9}}"#, "greater than max"),
             (r#""json_tests": {"a": {"min": 1, "contains": 1}}"#, "need a number"),

@@ -3,15 +3,17 @@
 //! An entry's kind is recognised by a *mark*, a key that only such entries can have. That works even
 //! if the entry is invalid.
 //!
-//! A remedy has no example value, because whoever pastes it would lose their own.
+//! A remedy has no example value, because whoever pastes it would lose their own. A maintenance
+//! window is the exception, because its form can't be guessed.
 
-use super::{MUTING_STEMS, did_you_mean};
+use super::{MUTING_STEMS, WINDOW_EXAMPLE, did_you_mean};
 use crate::base::json::{Kind, Value};
 use crate::base::text::closest_match;
-use crate::config::synonyms::{self, find_written};
+use crate::config::parse_context::scalar;
+use crate::config::synonyms;
 use crate::model::http::compact_json;
 
-/// Rows of stems, as [`Words::has_any`] takes them, and their result. The first match counts.
+/// Rows of stems, as [`Words::has_any`] takes them, and their result. The first match that works counts.
 type Table = &'static [(&'static [&'static str], &'static str)];
 
 /// Keys that people try for the list of targets.
@@ -23,6 +25,8 @@ const RECEIVER_STEMS: [&str; 11] = [
     "telegram",
 ];
 const MUTING: &str = r#"to send no alerts, write "alerts": false"#;
+const QUERY: &str = r#"give the address as "dns://SERVER/NAME?type=TYPE""#;
+const WINDOW_STEMS: [&str; 3] = ["maint", "downtime", "window"];
 const QUIET: &str = r#"give a receiver "quiet": "HH:MM-HH:MM""#;
 
 /// Whole keys for which the most similar key would be bad advice, each after the mark of its entry.
@@ -35,15 +39,15 @@ const WHOLE_KEYS: &[(&str, &[&str], &str)] = &[
     ("paused", &["disabled"], r#"did you mean "paused"?"#),
     ("paused", &["active"], r#"did you mean "enabled"?"#),
     ("paused", &["id"], r#"write it as the "name", or as a "comment""#),
-    ("paused", &["label"], r#"did you mean "name"?"#),
-    ("want", &["server", "hostname"], r#"did you mean "host"?"#),
-    ("want", &["endpoint", "target", "uri"], r#"did you mean "address"?"#),
-    ("want", &["ports", "services"], r#"write one target for each "port""#),
-    ("want", &["check", "kind", "preset", "proto", "scheme"], r#"did you mean "type"?"#),
-    ("want", &["ping", "icmp"], r#"write "address": "ping://HOST""#),
-    ("want", &["http", "https"], r#"write a URL as the "address""#),
-    ("want", &["ssl", "secure"], r#"did you mean "tls"?"#),
-    ("want", &["every", "frequency", "period"], r#"did you mean "interval"?"#),
+    ("paused", &["label"], r#"write it as the "name", or as the "title""#),
+    ("family", &["server", "hostname"], r#"did you mean "host"?"#),
+    ("family", &["endpoint", "target", "uri"], r#"did you mean "address"?"#),
+    ("family", &["ports", "services"], r#"write one target for each "port""#),
+    ("family", &["check", "kind", "preset", "proto", "scheme"], r#"did you mean "type"?"#),
+    ("family", &["ping", "icmp"], r#"give the address as "ping://HOST""#),
+    ("family", &["http", "https"], "give the address as a URL"),
+    ("family", &["ssl", "secure"], r#"did you mean "tls"?"#),
+    ("family", &["every", "frequency", "period"], r#"did you mean "interval"?"#),
     ("status", &["match"], r#"did you mean "body"?"#),
 ];
 
@@ -54,10 +58,10 @@ const TABLES: [(&str, Table); 10] = [
     ("hide", LISTENING),
     ("grace", HEARTBEAT),
     ("down_when", SETTINGS),
-    ("want", CONNECTION),
+    ("family", CONNECTION),
     ("paused", ANY_TARGET),
     ("status", &[(&["regex"], r#"write plain text as "body" or "body_absent""#)]),
-    ("webhook", RECEIVER),
+    ("group_wait", RECEIVER),
     ("weekly", WINDOW),
 ];
 
@@ -123,7 +127,6 @@ const SETTINGS: Table = &[
 ];
 
 const ANY_TARGET: Table = &[
-    (&["maint", "downtime", "window"], r#"list windows in "maintenance", at the top"#),
     (&["depend", "parent", "requires", "behind"], r#"did you mean "depends_on"?"#),
     (&["sla_", "slo_", "uptime"], r#"write the percentage as "goal""#),
     (&["labels", "categor"], r#"did you mean "tags"?"#),
@@ -140,16 +143,20 @@ const CONNECTION: Table = &[
         &["insecure", "verify", "self_signed", "cert", "ssl", "tls"],
         r#"write "cert": "warn" to allow any, "trusted" to verify"#,
     ),
+    (&["sni_", "vhost", "verify", "cert", "ssl", "tls"], r#"first write "tls": true"#),
     (&["closed", "invert", "upside"], r#"write "want": "closed""#),
     (&["ipv", "ip_version"], r#"write "family": "4" or "6""#),
     (&["grace"], r#"that is for a job with a "heartbeat""#),
 ];
 
 const WITHOUT_HTTP: Table = &[
-    (&["query", "record", "resolve"], r#"write "address": "dns://SERVER/NAME?type=TYPE""#),
+    (&["query", "record", "resolve"], QUERY),
     (&["send"], r#"write "script": [ { "send": "TEXT" } ]"#),
     (&["expect_", "banner"], r#"write "script": [ { "expect": "TEXT" } ]"#),
-    (&["user_", "username"], r#"a login needs HTTP, or a database's "script""#),
+    (
+        &["user_", "username"],
+        r#"a login needs HTTP; for a database, give only "HOST:PORT" and "script": { "preset": "mysql", "user": "NAME" }"#,
+    ),
 ];
 
 const DNS: Table = &[
@@ -162,7 +169,7 @@ const DNS: Table = &[
             "query", "record", "type", "qtype", "rr", "domain", "name", "host", "lookup",
             "resolve", "server",
         ],
-        r#"write "address": "dns://SERVER/NAME?type=TYPE""#,
+        QUERY,
     ),
 ];
 
@@ -180,7 +187,7 @@ const RECEIVER: Table = &[
     (&["pass"], r#"did you mean "password"?"#),
     (
         &["user", "login", "host", "server", "port", "tls", "ssl"],
-        r#"write "smtp": "smtps://USER@HOST:PORT""#,
+        r#"write "smtp": "smtp://USER@HOST:PORT", with smtps:// for port 465"#,
     ),
     (&["email", "mail", "recipient"], r#"write it as "to", beside "smtp" and "from""#),
     (&["url", "topic", "chat"], r#"put it into the URL in "webhook""#),
@@ -244,9 +251,13 @@ impl Words {
         rests.any(|rest| stems.iter().any(|stem| rest.starts_with(stem)))
     }
 
+    /// Returns the results of the rows of `table` that have one of these words.
+    fn matches(&self, table: Table) -> impl Iterator<Item = &'static str> {
+        table.iter().filter(|(stems, _)| self.has_any(stems)).map(|(_, result)| *result)
+    }
+
     fn look_up(&self, tables: &[Table]) -> Option<&'static str> {
-        let mut rows = tables.iter().copied().flatten();
-        rows.find(|(stems, _)| self.has_any(stems)).map(|(_, result)| *result)
+        tables.iter().find_map(|table| self.matches(table).next())
     }
 }
 
@@ -254,7 +265,8 @@ impl Words {
 /// from a text.
 fn http_option(key: &str, value: Value<'_>) -> Option<&'static str> {
     let words = Words::of(key);
-    if words.look_up(&[SETTINGS, CONNECTION, ANY_TARGET]).is_some() {
+    let is_other = words.look_up(&[SETTINGS, CONNECTION, ANY_TARGET]).is_some();
+    if is_other || words.has_any(&WINDOW_STEMS) {
         return None;
     }
     let is_negated = words.has_any(&["not_", "no_", "absent", "exclude", "forbid", "fail_if"]);
@@ -304,42 +316,58 @@ pub fn meant_section(key: &str) -> Option<&'static str> {
         .or_else(|| Words::of(key).look_up(&[SECTIONS]))
 }
 
-/// Returns the remedy for a key whose meaning is clear, in an entry that can have the keys `names`.
-pub(super) fn exact_remedy(key: &str, names: &[&str]) -> Option<String> {
+/// Returns the remedy for a key whose meaning is clear, in an `entry` that can have the keys `names`.
+pub(super) fn exact_remedy(key: &str, entry: Value<'_>, names: &[&str]) -> Option<String> {
     if key == "alerts" {
         return Some("alerts=false can only be set on a target".to_string());
+    }
+    if matches!(key, "server" | "hostname") && is_dns(entry) {
+        return Some(QUERY.to_string());
     }
     let row = WHOLE_KEYS.iter().find(|(mark, keys, _)| names.contains(mark) && keys.contains(&key));
     row.map(|(.., remedy)| remedy.to_string())
 }
 
-/// Returns the remedy that the words in `key` suggest, in an `entry` that can have the keys `names`.
-pub(super) fn remedy_by_words(key: &str, entry: Value<'_>, names: &[&str]) -> Option<String> {
+/// Returns the remedies that the words in `key` suggest, in an `entry` that can have the keys `names`.
+/// The most likely one comes first.
+pub(super) fn remedies_by_words(key: &str, entry: Value<'_>, names: &[&str]) -> Vec<String> {
     let words = Words::of(key);
     let setting = words.look_up(&[SETTINGS]);
+    let mut remedies = Vec::new();
     if names.contains(&"hosts") {
-        if let Some(setting) = setting {
-            return Some(format!("{setting} in \"defaults\""));
-        }
-        if let Some(section) = meant_section(key) {
-            return Some(did_you_mean(section));
-        }
+        remedies.extend(setting.map(|setting| format!("{setting} in \"defaults\"")));
+        remedies.extend(meant_section(key).map(did_you_mean));
     }
-    if let Some(setting) = setting.filter(|_| names.contains(&"preset")) {
-        return Some(format!("{setting} outside \"script\""));
+    if names.contains(&"preset") {
+        remedies.extend(setting.map(|setting| format!("{setting} outside \"script\"")));
+    }
+    if names.contains(&"paused") && words.has_any(&WINDOW_STEMS) {
+        remedies
+            .push(format!("at the top of the file, write \"maintenance\": [ {WINDOW_EXAMPLE} ]"));
     }
 
-    let mut tables = TABLES.iter().filter(|(mark, _)| names.contains(mark));
-    let remedy = tables.find_map(|(_, table)| words.look_up(&[table]));
-    remedy.map(str::to_string).or_else(|| check_remedy(key, entry, names))
+    for (_, table) in TABLES.iter().filter(|(mark, _)| names.contains(mark)) {
+        remedies.extend(words.matches(table).map(str::to_string));
+    }
+    remedies.extend(check_remedy(key, entry, names));
+    remedies
+}
+
+/// Returns whether a target is meant to be a DNS check, even if it is invalid.
+fn is_dns(target: Value<'_>) -> bool {
+    let members = target.object().unwrap_or_default();
+    let mut parts = members.iter().filter(|it| synonyms::canonical_key(&it.key) == "address");
+    parts.any(|part| match &*scalar(part.value) {
+        "dns" => synonyms::PROTOCOL.contains(&&*part.key),
+        address => address.starts_with("dns://"),
+    })
 }
 
 /// Returns the remedy for a key that seems to say what a target or preset should send or expect.
 fn check_remedy(key: &str, entry: Value<'_>, names: &[&str]) -> Option<String> {
     let words = Words::of(key);
-    let address = find_written(entry, "address").and_then(Value::str).unwrap_or_default();
-    let is_probed = names.contains(&"want");
-    if is_probed && address.starts_with("dns://") {
+    let is_probed = names.contains(&"family");
+    if is_probed && is_dns(entry) {
         return words.look_up(&[DNS]).map(str::to_string);
     }
     let value = entry.get(key)?;

@@ -2,9 +2,7 @@
 
 use super::guesses::is_about_alerts;
 use crate::base::json::{Kind, Value};
-use crate::base::units::HttpUrl;
 use crate::config::METHOD_KEYS;
-use crate::model::alert::PayloadFormat;
 use crate::model::http::compact_json;
 
 /// Returns a valid receiver if this member of the top-level object has its alerts in another shape.
@@ -35,20 +33,12 @@ fn is_receiver(value: Value<'_>) -> bool {
 /// Returns a receiver for the service that `key` or its `written` value mentions.
 fn example_receiver(key: &str, written: Value<'_>) -> String {
     let json = compact_json(written);
-    let url = json.split('"').find_map(|text| text.parse::<HttpUrl>().ok());
-    if url.is_none() && json.contains('@') && !json.contains("\"http") {
-        return r#"{ "name": "mail", "smtp": "smtps://USER@mail.example.org", "password": "PASSWORD", "from": "me@example.org", "to": ["me@example.org"] }"#.to_string();
+    if json.contains('@') && !json.contains("\"http") {
+        return r#"{ "name": "mail", "smtp": "smtp://USER@mail.example.org:587", "password": "PASSWORD", "from": "me@example.org", "to": ["me@example.org"] }"#.to_string();
     }
-    let of_url = url.and_then(|url| {
-        Some((PayloadFormat::of_service(&url)?.to_string(), url.address.host.to_string()))
-    });
+    // A service that people host themselves needs a `body`, because its URL doesn't give it away.
     let mut services = ["ntfy", "slack", "discord"].into_iter();
     let named = services.find(|name| key.contains(name) || json.contains(&format!("\"{name}\"")));
-    // Without a known service, a `body` in the example could be the wrong one.
-    match of_url.or(named.map(|name| (name.to_string(), "example.org".to_string()))) {
-        Some((body, host)) => format!(
-            r#"{{ "name": "{body}", "webhook": "https://{host}/YOUR-PATH", "body": "{body}" }}"#
-        ),
-        None => r#"{ "name": "phone", "webhook": "https://example.org/YOUR-URL" }"#.to_string(),
-    }
+    let body = named.map(|name| format!(r#", "body": "{name}""#)).unwrap_or_default();
+    format!(r#"{{ "name": "phone", "webhook": "https://example.org/YOUR-URL"{body} }}"#)
 }

@@ -183,7 +183,7 @@ fn add_windows<'w>(
     changes: &mut [Vec<Change>],
 ) {
     for (edit, windows) in lists {
-        numbered = diff_windows(numbered, windows, next_id, &mut changes[*edit]);
+        numbered = diff_windows(numbered, windows, next_id, Wall(0), &mut changes[*edit]);
         next_id = next_id.saturating_add(windows.len() as u64);
     }
 }

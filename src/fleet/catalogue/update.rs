@@ -53,7 +53,7 @@ impl Catalogue {
         let renamed = self.diff_groups(fleet, &identities, &mut changes);
         self.diff_targets(fleet, &identities, &ids, &mut changes);
         self.diff_agents(fleet, &ids, &mut changes);
-        self.diff_windows(fleet, &mut changes);
+        self.diff_windows(fleet, now, &mut changes);
         self.terms.diff(fleet, &renamed, &mut changes);
 
         if changes.is_empty() && !self.is_misdated(now) && !self.has_early_clock(now) {
@@ -218,9 +218,9 @@ impl Catalogue {
         (current, next)
     }
 
-    fn diff_windows(&self, fleet: &Fleet, changes: &mut Vec<Change>) {
+    fn diff_windows(&self, fleet: &Fleet, now: Wall, changes: &mut Vec<Change>) {
         let (current, next) = self.current_windows();
-        for (number, window) in diff_windows(current, &fleet.maintenance, next, changes) {
+        for (number, window) in diff_windows(current, &fleet.maintenance, next, now, changes) {
             let recorded = self.windows.get(&number).and_then(|known| known.window.title.as_ref());
             if recorded != window.title.as_ref() {
                 changes.push(Change::WindowTitle(number, window.title.clone()));
@@ -345,17 +345,20 @@ pub(super) fn diff_windows<'w>(
     mut current: Vec<(u64, &Maintenance)>,
     listed: &'w [Maintenance],
     mut next_id: u64,
+    now: Wall,
     changes: &mut Vec<Change>,
 ) -> Vec<(u64, &'w Maintenance)> {
     let mut numbered = Vec::new();
     for window in listed {
         if let Some(index) =
-            current.iter().position(|(_, existing)| is_same_window(existing, window))
+            current.iter().position(|(_, existing)| is_same_window(existing, window, now))
         {
             numbered.push((current.remove(index).0, window));
             continue;
         }
-        let stored = Maintenance { comment: None, title: None, ..window.clone() };
+        let zone = window.zone_name().map(str::to_string);
+        let stored =
+            Maintenance { comment: None, title: None, is_utc: false, zone, ..window.clone() };
         changes.push(Change::Window(next_id, Arc::new(stored)));
         numbered.push((next_id, window));
         next_id = next_id.saturating_add(1);
@@ -384,9 +387,14 @@ fn alerting_parents<'f>(
     parents
 }
 
-fn is_same_window(a: &Maintenance, b: &Maintenance) -> bool {
-    (a.span, a.weekly, a.exclude, &a.zone, &a.targets)
-        == (b.span, b.weekly, b.exclude, &b.zone, &b.targets)
+/// Returns whether the `listed` window is the `recorded` one. A window that is over at `now` stays in
+/// the zone that it had, even if its targets have another by then.
+fn is_same_window(recorded: &Maintenance, listed: &Maintenance, now: Wall) -> bool {
+    let is_over = || recorded.next(now).is_none() && listed.next(now).is_none();
+    let inherits_zone = listed.zone.is_none() && !listed.is_utc;
+    (recorded.span, recorded.weekly, recorded.exclude, &recorded.targets)
+        == (listed.span, listed.weekly, listed.exclude, &listed.targets)
+        && (recorded.zone_name() == listed.zone_name() || (inherits_zone && is_over()))
 }
 
 pub(super) fn state_of(target: &FleetTarget, traits: Arc<Traits>) -> TargetState {

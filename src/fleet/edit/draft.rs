@@ -172,7 +172,7 @@ pub(super) fn is_json(text: &str) -> bool {
 }
 
 /// Returns the JSON values that a typed value could mean, in the order in which to try them: text,
-/// JSON, a list, a number of seconds, and another word for true or false.
+/// JSON, a list, and a number of seconds.
 fn readings(key: &str, value: &str) -> Vec<String> {
     let mut readings = vec![quote(value)];
     if is_json(value) {
@@ -185,11 +185,6 @@ fn readings(key: &str, value: &str) -> Vec<String> {
     // `slow` needs a unit, because users are more likely to mean milliseconds than seconds.
     if key != "slow" && value.parse::<u32>().is_ok() {
         readings.push(quote(&format!("{value}s")));
-    }
-    match &*value.to_ascii_lowercase() {
-        "true" | "on" | "yes" => readings.push(true.to_string()),
-        "false" | "off" | "no" => readings.push(false.to_string()),
-        _ => {}
     }
     readings
 }

@@ -311,7 +311,6 @@ fn a_new_window_gets_the_zone_in_which_it_was_typed() {
             (Ok(index), Ok(expected)) => {
                 assert!(fleet.to_json().contains(expected), "{line}: {}", fleet.to_json());
                 assert_eq!(add_window(&mut fleet, line), Ok(index), "{line}");
-                assert_eq!(fleet.window_zone_warnings(), [""; 0], "{line}");
             }
             (Err(error), Err(expected)) => assert!(error.contains(expected), "{line}: {error}"),
             (outcome, _) => panic!("{line}: {outcome:?}"),
@@ -320,9 +319,6 @@ fn a_new_window_gets_the_zone_in_which_it_was_typed() {
     let mut without_zone = fleet(r#"{"targets":["a h:1"]}"#);
     add_window(&mut without_zone, "a Sun 02:00-04:00").unwrap();
     assert!(!without_zone.to_json().contains("zone"));
-    assert_eq!(without_zone.window_zone_warnings(), [""; 0]);
-    set(&mut without_zone, "--fleet~zone=<+01>-1", None).unwrap();
-    assert!(without_zone.window_zone_warnings()[0].contains("set window:1 'zone=<+01>-1'"));
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 use super::draft::Draft;
 use super::{Setting, has_key};
-use crate::base::hint;
 use crate::base::json::quote;
 use crate::base::time_zone::Zone;
 use crate::base::units::format_utc;
@@ -18,7 +17,7 @@ impl Fleet {
     /// has such a window already, returns that one's position instead.
     ///
     /// `when` holds either days and times, or a start and an end. They are in the zone of the
-    /// targets' group, or else of the fleet. The window stores that zone, so that it doesn't move
+    /// targets' groups, or else of the fleet. The window stores that zone, so that it doesn't move
     /// if the fleet's zone changes later.
     pub(crate) fn add_window(
         &mut self,
@@ -29,7 +28,7 @@ impl Fleet {
         self.require_match(pattern)?;
         let mut draft = Draft::default();
         draft.put("targets", format!("[{}]", quote(pattern.as_str())));
-        let local_zone = self.zone_for(std::slice::from_ref(pattern));
+        let local_zone = self.shared_zone(std::slice::from_ref(pattern));
         let is_utc = when.last().is_some_and(|time| time.ends_with('Z'));
         let zone = if is_utc { Zone::default() } else { local_zone.clone() };
         if is_utc && has_key(settings, "zone") {
@@ -39,10 +38,7 @@ impl Fleet {
             draft.put("zone", quote(zone.name()));
         }
 
-        let schedule = match when {
-            ["daily", times] => format!("Mon-Sun {times}"),
-            _ => when.join(" "),
-        };
+        let schedule = when.join(" ");
         if Weekly::parse(&schedule).is_some() {
             draft.put("weekly", quote(&schedule));
         } else {
@@ -94,32 +90,6 @@ impl Fleet {
             }
         }
         Ok(indices)
-    }
-
-    /// Returns a warning for each window that is in UTC only because it has no `zone`, while its
-    /// group or the fleet is in another zone.
-    pub(crate) fn window_zone_warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
-        for (number, window) in (1..).zip(&self.maintenance) {
-            if window.zone.is_some() {
-                continue;
-            }
-            let zones = [self.zone_for(&window.targets), self.zone_of(None)];
-            let Some(zone) = zones.iter().find(|zone| **zone != Zone::default()) else { continue };
-            let targets: Vec<&str> = window.targets.iter().map(Pattern::as_str).collect();
-            let remedy = match window.weekly {
-                Some(_) => format!(
-                    "run: {} (or zone=UTC)",
-                    hint::manager(&format!("set window:{number} zone={zone}"))
-                ),
-                None => format!("for local times, add \"zone\": \"{zone}\" and leave out each Z"),
-            };
-            warnings.push(format!(
-                "the maintenance window of {} is in UTC, because it has no zone of its own; {remedy}",
-                targets.join(", ")
-            ));
-        }
-        warnings
     }
 
     fn require_match(&self, pattern: &Pattern) -> Result<(), String> {

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::super::spellings::PLAIN_INTERVALS;
+use super::super::settings::PLAIN_INTERVALS;
 use super::yaml::Node;
 use super::{Role, Row};
 use crate::base::units::{parse_duration, parse_seconds};

@@ -3,14 +3,13 @@
 //! A URL means what it does for `add`, and a type what it does for the importer. Where two keys
 //! disagree, neither wins, because the result could check less than the user thinks.
 
-use super::whole_number;
 use crate::base::secret::{split_login, split_user_info};
 use crate::base::units::HostPort;
-use crate::config::parse_context::ParseContext;
+use crate::config::parse_context::{ParseContext, scalar};
 use crate::config::schema::Keys;
 use crate::config::script::Exchange;
-use crate::config::{TCP_KEYS, integer_in_range, synonyms};
-use crate::fleet::target_address::{PresetScheme, parse_typed_address, preset_scheme};
+use crate::config::{TCP_KEYS, synonyms};
+use crate::fleet::target_address::{PresetScheme, parse_written_address, preset_scheme};
 use crate::model::script::preset;
 use crate::model::{CheckKind, TargetAddress, Want};
 
@@ -46,22 +45,27 @@ pub(super) fn take_check(keys: &mut Keys<'_, '_>) -> Option<(TargetAddress, Exch
     let protocol = keys
         .take(&synonyms::PROTOCOL)
         .map(|(_, mut cx)| cx.string("a type such as \"tcp\"", parse_protocol));
-    let port = keys.take(&synonyms::PORT).map(|(_, mut cx)| read_port(&mut cx));
+    let mut port = None;
+    keys.number(synonyms::PORT, &mut port, 1..=u16::MAX);
+    let has_faulty_port = port.is_none() && keys.given_or_empty(synonyms::PORT).is_some();
     let tcp_key = TCP_KEYS.into_iter().find(|key| keys.given(key).is_some());
 
     let (key, mut cx) = take_location(keys)?;
     let location = cx.string("HOST:PORT in quotes", |text| parse_location(key, text))?;
-    if matches!(protocol, Some(None)) || port == Some(None) {
+    if matches!(protocol, Some(None)) || has_faulty_port {
         // That value has been reported, and any advice about the address would be a guess.
         return None;
     }
     let source = if matches!(location, Location::Url(..)) { "the URL" } else { "the type" };
-    let qualifiers = Qualifiers { protocol: protocol.flatten(), port: port.flatten(), tcp_key };
+    let qualifiers = Qualifiers { protocol: protocol.flatten(), port, tcp_key };
     let (address, exchange) =
         qualifiers.apply(key, location).map_err(|message| cx.problem(message)).ok()?;
 
     if exchange.http_preset().is_none() && cx.value.str().is_some_and(|url| has_password(&url)) {
         cx.problem("only HTTP checks use a password; remove it from the URL");
+    }
+    if !matches!(address.kind, CheckKind::Dns(_)) {
+        keys.context()?.exclude_keys(&["answer"]);
     }
     refuse_overlap(keys, source, &address, &exchange);
     Some((address, exchange))
@@ -72,13 +76,14 @@ fn take_location<'k, 'v>(
     keys: &'k mut Keys<'_, 'v>,
 ) -> Option<(&'static str, ParseContext<'k, 'v>)> {
     if keys.given(synonyms::URL).is_some() {
-        if let Some((_, mut cx)) = keys.take(&synonyms::ADDRESS) {
-            cx.problem("\"url\" gives the address too; put the host there, and remove this key");
-        }
+        let message = "\"url\" gives the address too; put the host there, and remove this key";
+        keys.refuse(&synonyms::ADDRESS, message);
         return keys.take(&[synonyms::URL]);
     }
     if synonyms::ADDRESS.iter().all(|key| keys.given(key).is_none()) {
         keys.problem("\"address\" is missing");
+    } else {
+        keys.context()?.exclude_keys(&synonyms::ADDRESS);
     }
     keys.take(&synonyms::ADDRESS)
 }
@@ -95,7 +100,8 @@ fn parse_protocol(text: &str) -> Result<Protocol, String> {
         "a" | "aaaa" | "cname" | "mx" | "ns" | "soa" | "txt" => {
             "a record's type goes into the address: \"dns://SERVER/NAME?type=MX\"".to_string()
         }
-        "heartbeat" | "cron" | "push" => {
+        "cron" => "for a job, write \"cron\": \"SCHEDULE\" in place of \"type\"".to_string(),
+        "heartbeat" | "push" => {
             "for a job, write \"address\": \"heartbeat:1d\" in place of \"type\" and \"interval\""
                 .to_string()
         }
@@ -105,10 +111,6 @@ fn parse_protocol(text: &str) -> Result<Protocol, String> {
         },
     };
     Err(format!("expected \"tcp\", \"ping\" or a preset ({remedy})"))
-}
-
-fn read_port(cx: &mut ParseContext<'_, '_>) -> Option<u16> {
-    cx.or_report(integer_in_range(whole_number(cx.value), 1..=u16::MAX))
 }
 
 fn parse_location(key: &str, text: &str) -> Result<Location, String> {
@@ -122,7 +124,7 @@ fn parse_location(key: &str, text: &str) -> Result<Location, String> {
         Err(error) => error,
     };
     if is_url {
-        let (address, exchange) = parse_typed_address(text)?;
+        let (address, exchange) = parse_written_address(text)?;
         return Ok(Location::Url(address, exchange));
     }
     match TargetAddress::ping(text) {
@@ -145,6 +147,12 @@ impl Qualifiers {
     fn apply(&self, key: &str, location: Location) -> Result<(TargetAddress, Exchange), String> {
         let (address, of_url) = match location {
             Location::Host(ping) => (self.complete_host(key, ping)?, None),
+            // A key that needs TCP shows that the port is meant, and not a query.
+            Location::Address(address)
+                if address.kind.is_unnamed_query() && self.asks_for_tcp() =>
+            {
+                (address.endpoint.into(), None)
+            }
             Location::Address(address) => (address, None),
             Location::Url(address, exchange) => (address, Some(exchange)),
         };
@@ -156,6 +164,10 @@ impl Qualifiers {
             (None, _) => Exchange::default(),
         };
         Ok((address, exchange))
+    }
+
+    fn asks_for_tcp(&self) -> bool {
+        self.tcp_key.is_some() || matches!(self.protocol, Some(Protocol::Tcp))
     }
 
     /// Returns the address of a host that was written without a port.
@@ -230,21 +242,17 @@ fn refuse_overlap(
     if *implied == Exchange::default() {
         return;
     }
-    let turns_tls_off = keys.given("tls").is_some_and(|tls| tls.bool() == Some(false));
+    let turns_tls_off = keys.given("tls").is_some_and(|tls| scalar(tls) == "false");
     let sets_tls = implied.tls.is_some() || (implied.uses_tls() && turns_tls_off);
     if sets_tls {
-        if let Some((_, mut cx)) = keys.take(&["tls"]) {
-            cx.problem(format!("{source} already sets \"tls\"; remove this key"));
-        }
+        keys.refuse(&["tls"], &format!("{source} already sets \"tls\"; remove this key"));
     }
     if implied.script.is_some() {
-        if let Some((_, mut cx)) = keys.take(&["script"]) {
-            let remedy = match implied.http_preset() {
-                Some(_) => "write the script's options in its place",
-                None => "keep only one of the two",
-            };
-            cx.problem(format!("{source} already sets \"script\"; {remedy}"));
-        }
+        let remedy = match implied.http_preset() {
+            Some(_) => "write the script's options in its place",
+            None => "keep only one of the two",
+        };
+        keys.refuse(&["script"], &format!("{source} already sets \"script\"; {remedy}"));
     }
 
     let want = keys.given("want").and_then(|want| want.str()?.parse::<Want>().ok());

@@ -6,8 +6,10 @@
 use crate::base::json::{Kind, Value};
 use crate::config::HTTP_KEYS;
 use crate::config::http::{check_preset, login_keys, preset_keys};
+use crate::config::parse_context::{is_set, scalar};
 use crate::config::schema::{Entry, Keys, members_of};
 use crate::config::script::{Exchange, FleetScript};
+use crate::model::http::compact_json;
 use crate::model::script::preset::Preset;
 
 fn options() -> impl Iterator<Item = &'static str> {
@@ -18,6 +20,9 @@ fn options() -> impl Iterator<Item = &'static str> {
 pub(super) fn skip(keys: &mut Keys<'_, '_>) {
     for option in options() {
         keys.take(&[option]);
+    }
+    if let Some(target) = keys.context().filter(|it| !compact_json(it.value).contains("http")) {
+        target.exclude_keys(&HTTP_KEYS);
     }
 }
 
@@ -47,7 +52,7 @@ pub(super) fn read(exchange: &mut Exchange, keys: &mut Keys<'_, '_>) {
 
 /// Returns the HTTP preset that `script` names, without its options.
 fn named_preset(script: Value<'_>) -> Option<Preset> {
-    let name = script.get("preset").unwrap_or(script).str()?;
+    let name = scalar(script.get("preset").unwrap_or(script));
     ["http", "https"].into_iter().find(|known| *known == name).map(Preset::new)
 }
 
@@ -59,7 +64,7 @@ fn refuse_repeated(of_url: &Preset, script: Option<Value<'_>>, keys: &mut Keys<'
         }
         if members_of(of_url).any(|(key, _)| key == option) {
             refuse(keys, option, &format!("the URL has a {option} too; remove one"));
-        } else if script.is_some_and(|script| script.get(option).is_some()) {
+        } else if script.and_then(|script| script.get(option)).is_some_and(is_set) {
             refuse(keys, option, "this key is also in \"script\"; remove one");
         }
     }
@@ -67,11 +72,12 @@ fn refuse_repeated(of_url: &Preset, script: Option<Value<'_>>, keys: &mut Keys<'
 
 /// Reports the options with which the check could test less than its author thinks.
 fn refuse_ambiguous(of_url: &Preset, script: Option<Value<'_>>, keys: &mut Keys<'_, '_>) {
-    let given = |option| keys.given(option).or_else(|| script?.get(option));
+    let in_script = |option| script?.get(option).filter(|value| value.kind() != Kind::Null);
+    let given = |option| keys.given_or_empty(option).or_else(|| in_script(option));
     let has_password = given("password").is_some() || of_url.http.password.is_some();
-    let method = given("method").and_then(Value::str).unwrap_or_default();
-    let lacks_request_body = given("request_body").is_none()
-        && matches!(&*method.to_ascii_uppercase(), "POST" | "PUT" | "PATCH");
+    let method = given("method").map(scalar).unwrap_or_default();
+    let lacks_request_body =
+        given("request_body").is_none() && matches!(&*method, "post" | "put" | "patch");
 
     if !has_password {
         refuse(keys, "user", "this key requires \"password\"");

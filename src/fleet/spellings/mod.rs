@@ -7,24 +7,12 @@
 mod address;
 mod http_options;
 
-use std::ops::RangeInclusive;
-use std::time::Duration;
-
-use super::{Defaults, Fleet, FleetTarget, Settings, naming, validate};
+use super::{Fleet, FleetTarget, naming, validate};
 use crate::base::json::{Kind, Value, brief_text};
-use crate::base::units::parse_seconds;
 use crate::config::parse_context::ParseContext;
-use crate::config::schema::{Entry, Keys, read_duration, read_entries};
+use crate::config::schema::{Entry, Keys, read_entries};
 use crate::config::unknown_keys::{meant_section, receiver};
-use crate::config::{
-    INTERVAL, RETRIES, TARGETS_MAX, TIMEOUT, TIMEOUT_MIN, integer_in_range, synonyms,
-};
-
-/// The intervals that can be written without a unit. A larger number is probably in milliseconds.
-pub(super) const PLAIN_INTERVALS: RangeInclusive<Duration> =
-    Duration::from_secs(1)..=Duration::from_secs(3600);
-/// The same for timeouts.
-const PLAIN_TIMEOUTS: RangeInclusive<Duration> = TIMEOUT_MIN..=Duration::from_secs(60);
+use crate::config::{TARGETS_MAX, synonyms};
 
 /// Reads the top-level value of a fleet file.
 pub(super) fn read_fleet(cx: &mut ParseContext<'_, '_>) -> Fleet {
@@ -51,7 +39,7 @@ fn explain_alerts(
     if object.problems.is_empty() {
         return;
     }
-    if let Some(remedy) = object.value.get("alerts").and_then(|value| remedy("alerts", value)) {
+    if let Some(remedy) = object.given("alerts").and_then(|value| remedy("alerts", value)) {
         object.problem_at_key("alerts", &remedy);
     }
 }
@@ -68,7 +56,7 @@ fn read_misnamed_sections(fleet: &mut Fleet, cx: &mut ParseContext<'_, '_>) {
         let cx = &mut cx.child(&key, member.value);
         match (meant_section(&member.key), member.value.kind()) {
             (Some("targets"), Kind::Array | Kind::Object) => fleet.targets = read_targets(cx),
-            (Some("defaults"), Kind::Object) => fleet.defaults = cx.entry_with(read_defaults_keys),
+            (Some("defaults"), Kind::Object) => fleet.defaults = cx.entry(),
             (Some("page"), Kind::Object) => fleet.page = cx.entry(),
             (Some("alerts"), Kind::Array) => fleet.alerts = read_section(cx),
             (Some("agents"), Kind::Array) => fleet.agents = read_section(cx),
@@ -87,26 +75,21 @@ fn read_section<T: Entry>(cx: &mut ParseContext<'_, '_>) -> Vec<T> {
 fn read_fleet_keys(fleet: &mut Fleet, keys: &mut Keys<'_, '_>) {
     let at_top = synonyms::TOP_LEVEL_DEFAULTS.map(|key| keys.given(key).and(Some(key)));
     if let Some((_, mut cx)) = keys.take(&["defaults"]) {
-        fleet.defaults = cx.entry_with(read_defaults_keys);
+        fleet.defaults = cx.entry();
         for key in at_top.into_iter().flatten() {
             cx.problem_at_key(key, "this key is also at the top of the file; remove one");
         }
     }
-    take_probe_settings(&mut fleet.defaults.settings, keys);
+    fleet.defaults.settings.visit_probe_keys(keys);
     if let Some((_, mut cx)) = keys.take(&synonyms::TARGETS) {
         fleet.targets = read_targets(&mut cx);
     }
     fleet.keys(keys);
 }
 
-fn read_defaults_keys(defaults: &mut Defaults, keys: &mut Keys<'_, '_>) {
-    take_settings(&mut defaults.settings, keys);
-    defaults.keys(keys);
-}
-
 fn read_targets(cx: &mut ParseContext<'_, '_>) -> Vec<FleetTarget> {
     // Once no more problems can be listed, keeping further targets would only cost memory.
-    cx.list(TARGETS_MAX, |item| Some(read_target(item)).filter(|_| !item.problems.is_full()))
+    cx.entry_list(TARGETS_MAX, |item| Some(read_target(item)).filter(|_| !item.problems.is_full()))
         .unwrap_or_default()
 }
 
@@ -128,14 +111,10 @@ fn read_target_keys(target: &mut FleetTarget, keys: &mut Keys<'_, '_>) {
         } else {
             http_options::skip(keys);
         }
-    }
-    if !target.has_timing_key(keys) {
         http_options::read(&mut target.exchange, keys);
-        take_settings(&mut target.settings, keys);
     }
     if let Some((key, mut cx)) = keys.take(&synonyms::PAUSED) {
-        let value = cx.or_report(cx.value.bool().ok_or("expected true or false"));
-        target.paused = if key == "paused" { value == Some(true) } else { value == Some(false) };
+        target.paused = cx.flag() == Some(key == "paused");
     }
     target.keys(keys);
     set_name(target, &label.unwrap_or_default(), keys);
@@ -158,60 +137,6 @@ fn set_name(target: &mut FleetTarget, label: &str, keys: &mut Keys<'_, '_>) {
     if target.title.is_none() {
         target.title = naming::title(label);
     }
-}
-
-fn take_settings(settings: &mut Settings, keys: &mut Keys<'_, '_>) {
-    take_probe_settings(settings, keys);
-    if let Some((_, mut cx)) = keys.take(&["retry_interval"]) {
-        settings.retry_interval = read_seconds_or_duration(&mut cx, PLAIN_INTERVALS, INTERVAL);
-    }
-}
-
-/// Takes the settings that may also be at the top of the file.
-fn take_probe_settings(settings: &mut Settings, keys: &mut Keys<'_, '_>) {
-    if let Some((_, mut cx)) = keys.take(&["interval"]) {
-        settings.interval = read_seconds_or_duration(&mut cx, PLAIN_INTERVALS, INTERVAL);
-    }
-    if let Some((_, mut cx)) = keys.take(&["timeout"]) {
-        settings.timeout = read_seconds_or_duration(&mut cx, PLAIN_TIMEOUTS, TIMEOUT);
-    }
-    if let Some((_, mut cx)) = keys.take(&["retries"]) {
-        settings.retries = cx.or_report(integer_in_range(whole_number(cx.value), RETRIES));
-    }
-}
-
-/// Returns a whole number, which may be in quotes.
-fn whole_number(value: Value<'_>) -> Option<u64> {
-    value.u64().or_else(|| value.str()?.parse().ok())
-}
-
-/// Reads a number of seconds in the range `plain`, which may be in quotes, or a duration in the range
-/// `with_unit`.
-fn read_seconds_or_duration(
-    cx: &mut ParseContext<'_, '_>,
-    plain: RangeInclusive<Duration>,
-    with_unit: RangeInclusive<Duration>,
-) -> Option<Duration> {
-    let number = match cx.value.kind() {
-        Kind::Number(number) => number.into(),
-        Kind::String(text) if parse_seconds(&text).is_some() => text,
-        _ => return read_duration(cx, with_unit),
-    };
-    // The canonical form has no unit below a millisecond.
-    let duration = parse_seconds(&number).filter(|it| it.subsec_micros() % 1000 == 0);
-    if duration.is_some_and(|duration| plain.contains(&duration)) {
-        return duration;
-    }
-    let max = plain.end().as_secs();
-    match number.parse::<u64>() {
-        Ok(number @ 1..) => cx.problem(format!(
-            "a number means seconds, up to {max}; write \"{number}ms\" or \"{number}s\""
-        )),
-        _ => {
-            cx.unexpected(&format!("expected 1 to {max} seconds, or a duration such as \"500ms\""))
-        }
-    }
-    None
 }
 
 #[cfg(test)]

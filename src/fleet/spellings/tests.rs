@@ -1,8 +1,19 @@
 //! Tests that each spelling means the same as the canonical form, and survives edits.
 
+use crate::base::json::{self, Kind, Member, quote};
+use crate::config::schema::{settings, spaced_object};
+use crate::config::script::RawStep;
 use crate::fleet::edit::{Section, Selector, Setting};
-use crate::fleet::{Fleet, KeyRule, parse_fleet};
+use crate::fleet::{
+    Defaults, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule, PageSettings, parse_fleet,
+    parse_service_list,
+};
 use crate::manager::command::add::{add_rows, parse_typed_targets};
+use crate::model::alert::AlertRule;
+use crate::model::http::compact_json;
+use crate::model::influx::ExportRule;
+use crate::model::maintenance::Maintenance;
+use crate::model::script::preset::Preset;
 use crate::sys::clock::simulated::SeededRng;
 
 fn parse(text: &str) -> Fleet {
@@ -52,7 +63,7 @@ fn what_is_ambiguous_or_unknown_is_refused_with_its_position_and_a_remedy() {
         (r#"[{"ip": "10.0.0.256", "port": 1}]"#, "expected a host name"),
         (r#"[{"ip": "h", "type": "tcp"}]"#, r#"needs a host and a "port""#),
         (r#"[{"ip": "h", "port": 53, "type": "udp"}]"#, "UDP can't be checked"),
-        (r#"[{"ip": "h", "enabled": "no"}]"#, "expected true or false"),
+        (r#"[{"ip": "h", "enabled": "later"}]"#, "expected true or false"),
         (r#"[{"url": "h:80"}]"#, "with its scheme"),
         (r#"[{"address": "h/health"}]"#, "with its scheme"),
         (r#"[{"url": "htps://h:1"}]"#, "did you mean https://"),
@@ -79,7 +90,7 @@ fn what_is_ambiguous_or_unknown_is_refused_with_its_position_and_a_remedy() {
         (r#"[{"url": "ssh://h", "password": "hunter2"}]"#, "needs an http"),
         (r#"[{"address": "h:1", "status": "active"}]"#, "needs an http"),
         (r#"[{"address": "h:443", "status": 200}]"#, "needs an http"),
-        (r#"[{"ip": "h", "type": "mysql", "user": "me"}]"#, r#"a database's "script""#),
+        (r#"[{"ip": "h", "type": "mysql", "user": "me"}]"#, r#""preset": "mysql", "user""#),
         (r#"[{"heartbeat": "1d", "status": 200}]"#, r#"unknown key "status""#),
         (r#"[{"url": "http://h:0", "status": 200}]"#, "[0].url"),
         (r#"[{"url": "http://h", "status": "active"}]"#, "1:32: [0].status: expected"),
@@ -124,7 +135,7 @@ fn what_is_ambiguous_or_unknown_is_refused_with_its_position_and_a_remedy() {
         (r#"[{"heartbeat": "1d", "interval": 5}]"#, r#"unknown key "interval""#),
         (r#"[{"address": "heartbeat:1d", "timeout": 5}]"#, r#"unknown key "timeout""#),
         (r#"[{"ip": "h", "prot": 1}]"#, r#"did you mean "port"?"#),
-        (r#"[{"ip": "h", "host_name": "i"}]"#, r#"did you mean "host"?"#),
+        (r#"[{"ip": "h", "check_interval": 5}]"#, r#"did you mean "interval"?"#),
         (r#"{"checkIntervalSeconds": 5}"#, r#"did you mean "interval"?"#),
         (r#"[{"ip": "h"}, {"host": "h"}]"#, r#"1:15: targets[1].name: "h-ping" is already"#),
         (r#"{"hosts": ["a-b h:1", {"name": "a b", "ip": "i"}]}"#, "1:32: targets[1].name"),
@@ -215,12 +226,12 @@ fn a_single_name_is_a_list() {
 #[test]
 fn alerts_of_the_wrong_shape_get_a_valid_receiver() {
     for (text, expected) in [
-        (r#"{"alert": "https://ntfy.sh/hunter2"}"#, r#""body": "ntfy""#),
-        (r#"{"alerts": ["https://hooks.slack.com/hunter2"]}"#, r#""body": "slack""#),
+        (r#"{"ntfy": "https://push.lan/hunter2"}"#, r#""body": "ntfy""#),
+        (r#"{"alerts": ["https://hooks.slack.com/hunter2"]}"#, "webhook"),
         (r#"{"alerts": {"webhook": "https://h/hunter2"}}"#, r#"URL" }"#),
         (r#"{"alerts": [{"name": "a", "url": "https://h/"}]}"#, "webhook"),
         (r#"{"notify": {"email": "me@example.org"}}"#, "smtp"),
-        (r#"[{"ip": "h", "alert": "https://ntfy.sh/a"}]"#, "ntfy"),
+        (r#"[{"ip": "h", "alert": "https://ntfy.sh/a"}]"#, "webhook"),
     ] {
         let example = hint(text, "\"alerts\": [");
         assert!(example.contains(expected) && !example.contains("hunter2"), "{example}");
@@ -488,4 +499,273 @@ fn defaults_at_the_top_stay_there() {
         text.split_whitespace().collect::<String>(),
         r#"{"interval":30,"timeout":"2s","defaults":{"retries":3},"servers":[]}"#
     );
+}
+
+/// For each table, files with `@` in place of an entry, and entries that together have all its keys.
+const TABLES: [(&str, &[&str]); 11] = [
+    (
+        "@",
+        &[
+            r#"{"zone": "UTC", "agents": [], "local": true, "defaults": {"retries": 0}, "groups": [],
+            "targets": [], "maintenance": [], "alerts": [], "export": [], "page": {}, "comment": "a"}"#,
+        ],
+    ),
+    (
+        r#"{"defaults": @}"#,
+        &[
+            r#"{"interval": 30, "timeout": 2.5, "retries": 2, "slow": "1s", "loss": 5, "down_after": 4,
+            "up_after": 3, "retry_interval": 2, "down_when": "any", "cert_days": 21, "key_file": "k",
+            "urgent": false, "outage_after": "1m"}"#,
+        ],
+    ),
+    (
+        r#"["b h:2", @]"#,
+        &[
+            r#"{"name": "a", "address": "h:1", "interval": 30, "timeout": 2, "retries": 0,
+                "family": 4, "tls": true, "server_name": "i", "cert": "required", "script": "ssh",
+                "slow": "1s", "loss": 5, "down_after": 4, "up_after": 3, "retry_interval": 2,
+                "down_when": 1, "cert_days": 21, "needs_line": true, "agents": "local",
+                "depends_on": "b", "group": "g", "tags": "t", "title": "A", "paused": true,
+                "goal": 99.9, "was": "c", "alerts": false, "urgent": false, "outage_after": "1m"}"#,
+            r#"{"host": "h", "port": 1, "type": "tcp", "want": "closed", "enabled": false,
+                "goal": false, "description": "a"}"#,
+            r#"{"url": "smtp://h", "tls": "starttls"}"#,
+            r#"{"address": "dns://h/a", "answer": "10.0.0.1"}"#,
+            r#"{"heartbeat": "1d", "grace": "1h"}"#,
+            r#"{"cron": "@daily", "zone": "UTC"}"#,
+            r#"{"url": "http://h", "method": "PUT", "request_body": "a", "status": 204}"#,
+        ],
+    ),
+    (
+        r#"[{"address": "h:1", "script": @}]"#,
+        &[r#"{"preset": "https", "method": "PUT", "path": "/a", "headers": {"A": "b"},
+            "request_body": "a", "status": 200, "body": "a", "body_absent": "b", "json": {"a": "2"},
+            "json_tests": {"a": {"max": 1}}, "redirects": "none", "user": "me", "password": "a"}"#],
+    ),
+    (
+        r#"[{"address": "h:1", "script": [@]}]"#,
+        &[
+            r#"{"send": "a"}"#,
+            r#"{"expect": "a", "expect_start": "b", "reject": "c"}"#,
+            r#"{"tls": "h", "cert": "required"}"#,
+        ],
+    ),
+    (
+        r#"{"targets": ["a h:1"], "agents": [@]}"#,
+        &[
+            r#"{"name": "a", "dials_in": true, "key_file": "k", "anchors": "a", "outage_after": "1m",
+                "line_loss": 5, "main_line": "10.0.0.0/8", "note": "a", "line_latency": 0,
+                "urgent": false}"#,
+            r#"{"name": "a", "address": "h:1", "dials_in": false}"#,
+        ],
+    ),
+    (
+        r#"{"groups": [@]}"#,
+        &[r#"{"name": "g", "agents": "local", "token_file": "t", "title": "G", "zone": "UTC",
+            "goal": 99}"#],
+    ),
+    (
+        r#"{"maintenance": [@]}"#,
+        &[
+            r#"{"targets": "*", "weekly": "Sat-Sun 02:00-04:00", "zone": "UTC", "exclude": true,
+                "title": "A"}"#,
+            r#"{"targets": "*", "from": "2026-12-01T22:00Z", "to": "2026-12-01T23:00Z"}"#,
+        ],
+    ),
+    (
+        r#"{"alerts": [@]}"#,
+        &[
+            r#"{"name": "a", "on": "down", "targets": "*", "webhook": "http://h/", "body": "slack",
+                "headers": {"A": "b"}, "proxy": "http://p:1", "timeout": "5s", "repeat": "1h",
+                "group_wait": "5s", "quiet": "22:00-07:00"}"#,
+            r#"{"name": "a", "smtp": "smtp://h", "from": "a@h", "to": "b@h", "cert": "trusted"}"#,
+            r#"{"name": "a", "smtp": "smtp://me@h", "password": "a", "from": "a@h", "to": "b@h"}"#,
+            r#"{"name": "a", "smtp": "smtp://me@h", "password_file": "p", "from": "a@h", "to": "b@h"}"#,
+            r#"{"name": "a", "webhook_file": "f"}"#,
+            r#"{"name": "a", "run": ["/n"]}"#,
+        ],
+    ),
+    (
+        r#"{"export": [@]}"#,
+        &[r#"{"name": "a", "influx": "http://h/write", "token_file": "t", "proxy": "http://p:1",
+            "targets": "*", "since": "1d", "timeout": "5s"}"#],
+    ),
+    (r#"{"page": @}"#, &[r#"{"title": "A", "note": "b", "hide": "*", "url": "http://h/"}"#]),
+];
+
+#[test]
+fn every_key_takes_each_spelling_of_its_type() {
+    const WORD_KEYS: &str = "cert down_when method on preset redirects type want weekly zone";
+    let tables = [
+        settings(&Fleet::default()),
+        settings(&Defaults::default()),
+        settings(&FleetTarget::default()),
+        settings(&Preset::default()),
+        settings(&RawStep::default()),
+        settings(&FleetAgent::default()),
+        settings(&FleetGroup::default()),
+        settings(&Maintenance::default()),
+        settings(&AlertRule::default()),
+        settings(&ExportRule::default()),
+        settings(&PageSettings::default()),
+    ];
+    let mut faults = Vec::new();
+    for ((file, entries), table) in TABLES.into_iter().zip(tables) {
+        for [key, ..] in table {
+            assert!(entries.concat().contains(&format!("\"{key}\":")), "no entry has {key}");
+        }
+        for entry in entries {
+            let members = json::parse_object(entry.as_bytes()).unwrap();
+            let read = |key: &str, spelling: Option<&str>| {
+                let others = members.iter().filter(|it| it.key != key);
+                let others = others.map(|it| (&*it.key, compact_json(it.value)));
+                let entry = spaced_object(others.chain(spelling.map(|it| (key, it.to_string()))));
+                parse_fleet(file.replace('@', &entry).as_bytes(), KeyRule::Waived).ok()
+            };
+            for Member { key, value, .. } in &members {
+                let usual = compact_json(*value);
+                let mut expect_same = |spelling: &str, meaning: Option<&str>| {
+                    let expected = read(key, meaning);
+                    if read(key, Some(spelling)) != expected
+                        || (meaning.is_some() && expected.is_none())
+                    {
+                        faults.push(format!("{file}: {key}: {spelling}"));
+                    }
+                };
+                expect_same("null", None);
+                let Some(text) = value.str() else {
+                    if matches!(value.kind(), Kind::Number(_) | Kind::Bool(_)) {
+                        expect_same(&quote(&usual), Some(&usual));
+                        expect_same(&quote(&usual.to_uppercase()), Some(&usual));
+                    }
+                    continue;
+                };
+                let is_word = WORD_KEYS.split(' ').any(|it| it == key);
+                if is_word || matches!(&*text, "ssh" | "starttls" | "slack") {
+                    expect_same(&usual.to_uppercase(), Some(&usual));
+                    expect_same(&usual.to_lowercase(), Some(&usual));
+                }
+                let keeps_empty = matches!(&**key, "request_body" | "user")
+                    || (key == "password" && entry.contains("preset"))
+                    || (key == "tls" && text == "h");
+                if keeps_empty {
+                    assert!(read(key, Some("\"\"")).is_some_and(|it| Some(it) != read(key, None)));
+                } else {
+                    expect_same("\"\"", None);
+                }
+            }
+        }
+    }
+    assert_eq!(faults, [""; 0]);
+}
+
+#[test]
+fn a_key_that_is_not_set_contradicts_no_other() {
+    for (text, plain) in [
+        (
+            r#"[{"url": "", "ip": "h", "port": null, "type": "", "path": "", "tls": null}]"#,
+            r#"[{"ip": "h"}]"#,
+        ),
+        (
+            r#"[{"url": "http://h", "host": "", "user": "", "cron": null}]"#,
+            r#"[{"url": "http://h"}]"#,
+        ),
+        (r#"[{"url": "http://h", "password": "", "script": null}]"#, r#"[{"url": "http://h"}]"#),
+        (
+            r#"[{"ip": "h:1", "script": {"preset": "mysql", "user": ""}}]"#,
+            r#"[{"ip": "h:1", "script": "mysql"}]"#,
+        ),
+        (
+            r#"{"alerts": [{"name": "a", "run": ["/n"], "webhook": "", "password": "", "to": null}]}"#,
+            r#"{"alerts": [{"name": "a", "run": ["/n"]}]}"#,
+        ),
+        (
+            r#"[{"url": "http://h", "json_tests": {"a": {"min": "1.5"}, "b": {"exists": "False"}}}]"#,
+            r#"[{"url": "http://h", "json_tests": {"a": {"min": 1.5}, "b": {"exists": false}}}]"#,
+        ),
+    ] {
+        assert_eq!(parse(text), parse(plain), "{text}");
+    }
+    let tests =
+        parse(r#"[{"url": "http://h", "json_tests": {"a": {"not": "2", "contains": "No"}}}]"#);
+    assert!(tests.to_json().contains(r#"{ "not": "2", "contains": "No" }"#));
+    for member in [r#""port": """#, r#""down_after": """#, r#""paused": """#, r#""retries": "1.5""#]
+    {
+        let text = format!(r#"[{{"ip": "h", {member}}}]"#);
+        assert!(parse_fleet(text.as_bytes(), KeyRule::Waived).is_err(), "{text}");
+    }
+}
+
+#[test]
+fn a_name_server_without_a_name_is_queried_unless_the_target_asks_for_tcp() {
+    for (target, expected) in [
+        (r#""dns://h:53""#, "h-53 dns://h:53"),
+        (r#""dns://10.0.0.2""#, "10.0.0.2-53 dns://10.0.0.2:53"),
+        (r#""a dns://[::1]:5353/""#, "a dns://[::1]:5353"),
+        (r#"{"url": "DNS://h:53", "port": 53}"#, "h-53 dns://h:53"),
+        (r#"{"address": "dns://h:53", "type": "tcp"}"#, "h-53 h:53"),
+        (r#"{"address": "dns://h:53", "want": "closed"}"#, "h-53 h:53"),
+        (r#"{"address": "dns://h:853", "tls": true}"#, "h-853 h:853"),
+        (r#""dns://h:853""#, "h-853 h:853"),
+    ] {
+        let fleet = parse(&format!("[{target}]"));
+        assert_eq!(parse(&fleet.to_json()), fleet);
+        let target = &fleet.targets[0];
+        assert_eq!(format!("{} {}", target.name, target.full_address()), expected);
+    }
+    let answered = br#"[{"address": "dns://h:53", "answer": "10.0.0.1"}]"#;
+    assert!(parse_fleet(answered, KeyRule::Waived).is_err());
+}
+
+#[test]
+fn cert_days_turns_on_tls_only_where_the_port_starts_with_it() {
+    for (members, edit, has_tls) in [
+        (r#""address": "h:443", "cert_days": 30"#, "slow=1s", true),
+        (r#""address": "h:993", "cert_days": 30, "server_name": "i""#, "slow=1s", true),
+        (r#""address": "h:443""#, "cert_days=30", true),
+        (r#""address": "h:443""#, "slow=1s", false),
+        (r#""address": "h:443", "cert_days": 30"#, "cert_days=0", false),
+        (r#""address": "h:443", "cert_days": 30"#, "address=h:22", false),
+        (r#""address": "h:443", "cert_days": 30"#, "tls=false", false),
+        (r#""address": "h:443", "cert_days": 30, "tls": false"#, "slow=1s", false),
+        (r#""address": "h:443", "cert_days": 30, "want": "closed""#, "slow=1s", false),
+        (r#""address": "h:443", "cert_days": 30, "script": "ssh""#, "slow=1s", false),
+        (r#""address": "h:587", "cert_days": 30"#, "slow=1s", false),
+        (r#""address": "dns://h:443/a", "cert_days": 30"#, "slow=1s", false),
+    ] {
+        let mut fleet = parse(&format!(
+            r#"{{"defaults": {{"cert_days": 7}}, "targets": [{{"name": "a", {members}}}]}}"#
+        ));
+        fleet.set(&fleet.selector("a"), &Setting::parse_all(&[edit]).unwrap(), None).unwrap();
+        let fleet = parse(&fleet.to_json());
+        assert_eq!(fleet.resolved(&fleet.targets[0]).script.has_tls(), has_tls, "{members} {edit}");
+    }
+}
+
+#[test]
+fn commands_refuse_a_password_that_looks_like_a_port() {
+    for (url, is_refused) in [
+        ("postgres://shop:1984?winter@db", true),
+        ("redis://cache:1984/winter@db", true),
+        ("http://ann:1984#winter@nas/", true),
+        ("https://ann:1984?winter@nas/?a=b", true),
+        ("http://nas:8080/users/@me", false),
+        ("https://nas:8080/#/to/ann@example.org", false),
+        ("http://nas:8080?mail=ann@example.org", false),
+        ("postgres://db:5432/shop?user=shop@db", false),
+        ("amqp://[::1]/a@b", false),
+    ] {
+        for rows in
+            [parse_typed_targets(&[format!("a={url}")]), parse_service_list(&format!("a {url}"))]
+        {
+            let outcome = add_rows(&mut Fleet::default(), &rows);
+            assert_eq!(outcome.added.is_empty(), is_refused, "{url}: {outcome}");
+            assert!(
+                !outcome.to_string().contains("winter") && !outcome.to_string().contains("1984")
+            );
+        }
+        let mut fleet = parse(&format!(r#"["a {url}", {{"name": "b", "url": "{url}"}}]"#));
+        let result = fleet.set(&fleet.selector("a"), &[Setting::new("address", url)], None);
+        assert_eq!(result.is_err_and(|error| !error.contains("1984")), is_refused, "{url}");
+    }
 }

@@ -13,7 +13,7 @@ use crate::config::unknown_name_message;
 use crate::fleet::Fleet;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA, data_dir, fleet_path};
 use crate::manager::command::{control_client, owner};
-use crate::manager::fleet_file::{self, webhook_format};
+use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Notification, PayloadFormat, Subject,
@@ -58,7 +58,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         let attempt = test_notification(&fleet, rule, host::name("manager")).into();
         let start = clock::mono();
         let result = deliver(&Dialer::new(&Resolver::default()), rule, &attempt, &fleet.base);
-        let text = describe_result(&fleet, rule, result, start);
+        let text = describe_result(rule, result, start);
         Ok(render(args, text.context(|| "tested without a running manager".into())?))
     })
 }
@@ -90,7 +90,7 @@ pub fn handle_test(core: &Arc<Core>, name: &str) -> Result<String> {
     let start = clock::mono();
     let result = deliver(&Dialer::new(&core.resolver), rule, &attempt, &fleet.base);
     core.receivers.record_test(core, &attempt, &result);
-    match describe_result(&fleet, rule, result, start) {
+    match describe_result(rule, result, start) {
         Err(error) if matches!(rule.method, DeliveryMethod::Run(_)) => {
             Err(Error::new(format!("{error}; see the manager's log for the program's output")))
         }
@@ -108,16 +108,11 @@ fn find_rule<'f>(fleet: &'f Fleet, name: &str) -> Result<&'f AlertRule> {
 /// Formats the result of sending a test alert, or returns the error if the delivery failed. `start`
 /// is when the delivery began.
 fn describe_result(
-    fleet: &Fleet,
     rule: &AlertRule,
     result: Result<Receipt, DeliveryError>,
     start: Mono,
 ) -> Result<String> {
-    let format_warning = webhook_format::missing_body_warning(rule, &fleet.base);
-    let receipt = result.map_err(|failed| match &format_warning {
-        Some(warning) => Error::new(format!("{}\n{WARNING}{warning}", failed.error)),
-        None => failed.error,
-    })?;
+    let receipt = result.map_err(|failed| failed.error)?;
     let elapsed = format_latency(micros(clock::mono().since(start)));
 
     let is_pagerduty = rule.format() == Some(&PayloadFormat::PagerDuty);
@@ -128,7 +123,7 @@ fn describe_result(
             if refused.is_temporary { "a real alert would be retried" } else { "check \"to\"" };
         out += &format!("{WARNING}{refused}; {hint}\n");
     }
-    for warning in receipt.warning.into_iter().chain(format_warning.as_deref()) {
+    if let Some(warning) = receipt.warning {
         out += &format!("{WARNING}{warning}\n");
     }
     Ok(out)

@@ -40,7 +40,8 @@ pub const MONITORING: &[&str] = &[
     CONFIG,
     DATA,
     "--name NAME  the name by which agents know this manager (default: the host name)",
-    "--listen ADDR  listen for connections from agents on this IP:PORT; port 0 picks a free port",
+    "--listen ADDR  listen for connections from agents on this IP:PORT, or a port on \
+     loopback; port 0 picks a free port",
     "--take-over  replace configurations on agents that belong to another manager",
     "--flush D  maximum delay before received results are synced to disk; agents keep their \
      copy until then (default: 1m, or 15s for the embedded agent)",

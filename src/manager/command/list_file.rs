@@ -8,16 +8,16 @@ use std::path::{Path, PathBuf};
 use crate::base::error::Error;
 use crate::base::json::{self, Kind, Value};
 use crate::base::text::{closest_match, encoding};
-use crate::config::{TARGETS_GUESSES, TARGETS_KEYS};
-use crate::fleet::{DisabledRows, Fleet, KeyRule, is_json, parse_fleet, parse_list};
+use crate::config::{TARGETS_GUESSES, TARGETS_KEYS, settings};
+use crate::fleet::{Defaults, DisabledRows, Fleet, KeyRule, is_json, parse_fleet, parse_list};
 use crate::manager::fleet_file;
 
 /// The fleet file that has the targets of a list with the default name, `fleet.json`.
 pub(super) const FLEET_FROM_LIST: &str = "fleet-from-list.json";
 /// The keys that give away a fleet file, even if they are misspelt.
-const FLEET_KEYS: [&str; 5] = ["targets", "agents", "alerts", "defaults", "maintenance"];
+const FLEET_KEYS: [&str; 4] = ["targets", "agents", "alerts", "maintenance"];
 /// The keys of a fleet file that a list may have too, unless its entries are under `targets`.
-const AMBIGUOUS_KEYS: [&str; 5] = ["groups", "export", "page", "zone", "local"];
+const AMBIGUOUS_KEYS: [&str; 6] = ["defaults", "groups", "export", "page", "zone", "local"];
 
 /// A file that is a list of targets.
 pub(super) struct List {
@@ -93,6 +93,17 @@ fn is_fleet_key(key: &str) -> bool {
 
 fn has_fleet_keys(document: &Value<'_>) -> bool {
     document.object().into_iter().flatten().any(|member| is_fleet_key(&member.key))
+        || has_fleet_defaults(document)
+}
+
+/// Returns whether `document` has `defaults` as a fleet file does: beside a list of targets, and with
+/// no keys or a known one. Other monitors have such an object too.
+fn has_fleet_defaults(document: &Value<'_>) -> bool {
+    let Some(members) = document.get("defaults").and_then(Value::object) else { return false };
+    let known = settings(&Defaults::default());
+    let is_known = |key: &str| closest_match(key, known.iter().map(|[name, ..]| &**name)).is_some();
+    TARGETS_KEYS.iter().any(|key| document.get(key).is_some())
+        && (members.is_empty() || members.iter().any(|member| is_known(&member.key)))
 }
 
 /// Returns whether `targets` is the only fleet key of `document`, and all its entries have a `host`.

@@ -61,6 +61,7 @@ pub const PROGRAM: Program = Program {
         "tcpmon-manager status SITE|agent:NAME [--json | --check] [--zone ZONE] [--data DIR]",
     ],
     opts: &[
+        "--config FILE  the fleet file, which must be the running manager's",
         DATA,
         JSON,
         "--short  show one line for each site, and details only for what is not up",
@@ -93,6 +94,12 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     request.extend(args.words.iter().map(String::as_str));
     let data = args::data_dir(args)?;
     let full = control_client::send_request_or_fail(&data, &request)?;
+    if let Some((named, used)) = args.get("--config").zip(args::last_fleet_path(args)) {
+        if !fleet_file::is_same_file(named.as_ref(), &used) {
+            let used = used.display();
+            return Err(Error::new(format!("the running manager uses {used}, not {named}")).into());
+        }
+    }
 
     // Leave one line free for the shell's prompt.
     let rows = size.map_or(usize::MAX, |size| size.rows.saturating_sub(1));
@@ -115,12 +122,12 @@ pub fn describe_monitoring(core: &Core) -> String {
 
     let fleet = core.fleet();
     let targets = pluralize(fleet.targets.len(), "target");
-    let agents = pluralize(fleet.agents.len(), "agent");
+    let agents = fleet.count_agents().map(|agents| format!(" from {agents}")).unwrap_or_default();
     match core.fleet_path() {
         Some(path) if core.load_error().is_none() => {
-            format!("monitoring {targets} from {agents}, as configured in {}", path.display())
+            format!("monitoring {targets}{agents}, as configured in {}", path.display())
         }
-        _ => format!("monitoring {targets} from {agents}"),
+        _ => format!("monitoring {targets}{agents}"),
     }
 }
 
@@ -142,11 +149,13 @@ pub fn summary(core: &Core) -> String {
         }
     }
 
-    let agents = pluralize(snapshot.agents.len(), "agent");
     let connected = snapshot.connected().count();
+    let agents = core.fleet().count_agents();
+    let agents =
+        agents.map(|agents| format!("{agents} ({connected} connected), ")).unwrap_or_default();
     let targets = count_targets(&snapshot);
     format!(
-        "Configuration: {}\n{agents} ({connected} connected), {targets}\n{refusals}{}",
+        "Configuration: {}\n{agents}{targets}\n{refusals}{}",
         path.display(),
         targets_table(&snapshot, &unhealthy, SUMMARY_COLUMNS)
     )

@@ -8,19 +8,17 @@ use crate::base::text::encoding;
 use crate::base::units::pluralize;
 use crate::base::{hint, json};
 use crate::config::{Problem, find_written};
-use crate::fleet::{Fleet, is_json, require_interface, scheme_problem};
+use crate::fleet::{Fleet, is_json, require_interface, url_problem};
 use crate::manager::command::args::{
     CONFIG, DATA, INSECURE, data_dir, key_rule, startup_fleet_path,
 };
 use crate::manager::command::control_client::{TOKEN_FILE, send_request};
 use crate::manager::command::list_file::List;
 use crate::manager::command::tokens;
-use crate::manager::fleet_file::webhook_format::missing_body_warning;
 use crate::manager::fleet_file::{
     KeyFiles, absolute_path, effective_key_rule, exposure_warning, find_problems, list_problems,
     read_bytes,
 };
-use crate::model::alert::DeliveryMethod;
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::environment;
 
@@ -78,9 +76,9 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
 
     let ValidFile { fleet, warnings } = outcome.map_err(|found| explain(&path, found))?;
     let file = path.display();
-    let agents = pluralize(fleet.agents.len(), "agent");
+    let agents = fleet.count_agents().map(|agents| format!("{agents}, ")).unwrap_or_default();
     let targets = pluralize(fleet.targets.len(), "target");
-    let mut out = format!("{file}: ok: {agents}, {targets}\n");
+    let mut out = format!("{file}: ok: {agents}{targets}\n");
     for warning in warnings {
         out += &format!("warning: {warning}\n");
     }
@@ -124,24 +122,16 @@ pub(super) fn content_warnings(
     data: Option<&Path>,
     secret_files: KeyFiles,
 ) -> Vec<String> {
-    let opens_secrets = secret_files == KeyFiles::Open;
     let mut warnings = Vec::from_iter(fleet.unprobed_warning());
     warnings.extend(name_warnings(fleet));
     warnings.extend(fleet.anchor_warnings());
     warnings.extend(fleet.dependency_warnings().into_values());
-    warnings.extend(fleet.cron_zone_warnings());
-    warnings.extend(fleet.window_zone_warnings());
-    warnings.extend(scheme_warnings(bytes, fleet));
+    warnings.extend(url_warnings(bytes));
     let effect = "is disabled if the manager has the same environment as this command";
     warnings.extend(fleet.environment_warnings(&environment::variable, effect));
     warnings.extend(fleet.alerts.iter().filter_map(|rule| rule.placeholder_warning()));
-    for rule in &fleet.alerts {
-        if opens_secrets || !matches!(rule.method, DeliveryMethod::WebhookFile { .. }) {
-            warnings.extend(missing_body_warning(rule, &fleet.base));
-        }
-    }
     warnings.extend(fleet.credential_warning());
-    if opens_secrets {
+    if secret_files == KeyFiles::Open {
         warnings.extend(tokens::file_warnings(fleet));
         warnings.extend(tokens::duplicate_warnings(
             fleet,
@@ -194,22 +184,17 @@ fn name_warnings(fleet: &Fleet) -> impl Iterator<Item = String> {
     })
 }
 
-/// Warns about URL schemes that are misspelled, need UDP or check less than they suggest. This needs the
-/// raw `file` of `fleet`, because parsing discards the schemes.
-fn scheme_warnings(file: &[u8], fleet: &Fleet) -> Vec<String> {
+/// Warns about URLs that commands would refuse. This needs the raw `file`, because parsing discards
+/// their schemes and passwords.
+fn url_warnings(file: &[u8]) -> Vec<String> {
     let file = encoding::decode_json(file).unwrap_or_default();
     let targets = json::parse(&file).ok().and_then(|fleet| find_written(fleet, "targets")?.array());
     let mut warnings = Vec::new();
     for (index, target) in targets.into_iter().flatten().enumerate() {
         let address = ["address", "url", "host", "ip"].into_iter().find_map(|key| target.get(key));
         let address = address.unwrap_or(target).str().unwrap_or_default();
-        if let Some(problem) = scheme_problem(&address) {
+        if let Some(problem) = url_problem(&address) {
             warnings.push(format!("targets[{index}]: {problem}"));
-        }
-        let parsed = &fleet.targets[index];
-        let only_connects = parsed.kind.uses_tcp() && parsed.exchange.http_preset().is_none();
-        if address.contains("dns://") && only_connects {
-            warnings.push(format!("targets[{index}] only checks that the TCP port is open; to send a query, write dns://SERVER/NAME"));
         }
     }
     warnings

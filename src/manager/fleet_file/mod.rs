@@ -120,6 +120,7 @@ pub fn find_problems(
         check_key_files(&fleet, &mut problems);
     }
     load_zones(&mut fleet, &mut problems);
+    webhook_format::infer_formats(&mut fleet, key_files);
     if problems.is_empty() { Ok(fleet) } else { Err(locate_problems(bytes, problems)) }
 }
 
@@ -558,6 +559,7 @@ fn load_zones(fleet: &mut Fleet, problems: &mut Problems) {
             problems.report(format_args!("maintenance[{index}].zone"), || error.to_string());
         }
     }
+    fleet.inherit_window_zones();
 }
 
 fn load_zone(zone: &mut Option<Zone>, key: &str, loader: &mut ZoneLoader, problems: &mut Problems) {

@@ -1,6 +1,6 @@
-//! Chooses the format of a new webhook from its URL, and points out a format that may not fit.
+//! Chooses the format of a webhook from its URL, and points out a format that may not fit.
 //!
-//! The choice is written into the fleet file, so that a file means the same to every release.
+//! Commands write their choice into the fleet file, so that it doesn't change with the URL.
 
 use std::path::Path;
 
@@ -8,8 +8,9 @@ use crate::base::hint;
 use crate::base::secret::Environment;
 use crate::base::text::encoding;
 use crate::base::units::HttpUrl;
+use crate::fleet::Fleet;
 use crate::fleet::edit::{Setting, with_settings};
-use crate::manager::fleet_file::READ;
+use crate::manager::fleet_file::{KeyFiles, READ};
 use crate::model::alert::{AlertRule, DeliveryMethod, Endpoint, PayloadFormat};
 use crate::sys::environment;
 
@@ -35,11 +36,18 @@ pub fn advise(old: Option<&AlertRule>, rule: &AlertRule, base: &Path) -> Option<
         .and_then(|old| url_of(old, base, &|_| None))
         .is_some_and(|it| it.address.host == url.address.host);
     let current = format.name().map_or("its template".into(), |it| format!("the format {it}"));
-    let verb = if old.is_some() { "keeps" } else { "gets" };
+    let verb = if rule.infers_format { "gets" } else { "keeps" };
     let entry = format!("alert:{name}");
 
-    let Some(expected) = PayloadFormat::of_service(&url) else {
-        if is_same_host || (old.is_some() && *format == PayloadFormat::detect(&url)) {
+    // A receiver that has worked so far is no Gotify because of a new token.
+    let expected = if is_same_host {
+        PayloadFormat::of_service(&url)
+    } else {
+        PayloadFormat::of_typed_url(&url)
+    };
+    let Some(expected) = expected else {
+        let is_unchanged = old.and_then(AlertRule::format) == Some(format);
+        if is_same_host || (is_unchanged && *format == PayloadFormat::detect(&url)) {
             return None;
         }
         let command = hint::manager(&format!("set {entry} body=FORMAT"));
@@ -55,7 +63,7 @@ pub fn advise(old: Option<&AlertRule>, rule: &AlertRule, base: &Path) -> Option<
     let trial =
         expected.check(&url).and_then(|()| with_settings(rule, std::slice::from_ref(&setting)));
     let remedy = match trial {
-        Ok(_) if old.is_none() => return Some(Advice::Set(setting)),
+        Ok(_) if rule.infers_format => return Some(Advice::Set(setting)),
         Ok(_) => {
             let body = format!("body={expected}");
             format!(
@@ -63,22 +71,30 @@ pub fn advise(old: Option<&AlertRule>, rule: &AlertRule, base: &Path) -> Option<
                 hint::command("tcpmon-manager set", &[&entry, &body])
             )
         }
+        Err(_) if rule.infers_format && rule.format_for(&url) == expected => return None,
         Err(obstacle) => format!("that format can't be used, because {obstacle}"),
     };
 
     Some(Advice::Hint(format!("{name} {verb} {current}, but its URL is for {expected}; {remedy}")))
 }
 
-/// Returns a warning if `rule` has no `body`, and so sends JSON to a service with a format of its own.
-pub fn missing_body_warning(rule: &AlertRule, base: &Path) -> Option<String> {
-    if rule.is_json_explicit || rule.format() != Some(&PayloadFormat::Json) {
-        return None;
+/// Gives each webhook without a `body` the format of its URL, which also determines which messages it
+/// gets. `secret_files` says whether to read a URL from its file.
+pub(super) fn infer_formats(fleet: &mut Fleet, secret_files: KeyFiles) {
+    for rule in fleet.alerts.iter_mut().filter(|rule| rule.infers_format) {
+        if secret_files == KeyFiles::Skip
+            && matches!(rule.method, DeliveryMethod::WebhookFile { .. })
+        {
+            continue;
+        }
+        let Some(url) = url_of(rule, &fleet.base, &environment::variable) else { continue };
+        let format = rule.format_for(&url);
+        if let DeliveryMethod::Webhook { body, .. } | DeliveryMethod::WebhookFile { body, .. } =
+            &mut rule.method
+        {
+            *body = format;
+        }
     }
-    let service = PayloadFormat::of_service(&url_of(rule, base, &environment::variable)?)?;
-    Some(format!(
-        "alert {} sends raw JSON to {service}; give it \"body\": \"{service}\", or \"body\": \"json\" if that is intended",
-        rule.name
-    ))
 }
 
 /// Returns a webhook's URL. A digit stands in for each variable that `environment` lacks, because
@@ -95,4 +111,33 @@ fn url_of(rule: &AlertRule, base: &Path, environment: Environment<'_>) -> Option
         DeliveryMethod::Run(_) | DeliveryMethod::Mail(_) => return None,
     };
     Some(endpoint.url)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::fleet::KeyRule;
+    use crate::manager::fleet_file::parse_and_check;
+
+    #[test]
+    fn the_host_decides_the_format_of_a_webhook_without_a_body() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join("url"), "https://hooks.slack.com/a\n").unwrap();
+        for (keys, expected) in [
+            (r#""webhook": "https://discord.com/api/webhooks/1/${TOKEN}""#, "discord"),
+            (r#""webhook_file": "url""#, "slack"),
+            (r#""webhook": "https://ntfy.sh/a", "body": "json""#, "json"),
+            (r#""webhook": "https://h/message?token=a""#, "json"),
+            (r#""webhook": "https://events.pagerduty.com/integration/a/enqueue""#, "json"),
+            (
+                r#""webhook": "https://events.pagerduty.com/v2/enqueue?routing_key=a", "on": "down""#,
+                "pagerduty",
+            ),
+        ] {
+            let text = format!(r#"{{"alerts": [{{"name": "a", {keys}}}]}}"#);
+            let path = dir.path().join("fleet.json");
+            let fleet = parse_and_check(text.as_bytes(), &path, KeyRule::Waived).unwrap();
+            assert_eq!(fleet.alerts[0].format().unwrap().to_string(), expected);
+            assert_eq!(fleet.to_json().contains("body"), keys.contains("body"), "{keys}");
+        }
+    }
 }

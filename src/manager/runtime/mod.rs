@@ -27,7 +27,7 @@ use crate::manager::collect::link::Link;
 use crate::manager::evaluate::clock_step::{ClockAge, ClockStep, Times};
 use crate::manager::evaluate::site::SiteContext;
 use crate::manager::export::Exports;
-use crate::manager::fleet_file::{self, CatalogueSource, webhook_format};
+use crate::manager::fleet_file::{self, CatalogueSource};
 use crate::manager::shared::{ManagerOptions, Shared, read_clocks};
 use crate::manager::store::invitations;
 use crate::model::alert::Subject;
@@ -198,7 +198,6 @@ impl Core {
                 self.notice(change);
             }
         }
-        self.warn_of_missing_bodies(&before);
         let path = Some(path.to_path_buf());
         let saved_catalogue = file.saved_catalogue.take();
         *file = FleetFile { path, stamp, unsaved: Some(bytes), saved_catalogue };
@@ -207,16 +206,6 @@ impl Core {
         lock(&self.load_status).update(None, now);
         self.save_fleet_copy();
         Ok(())
-    }
-
-    /// Warns about the formats of the receivers that are new or have changed since `before`.
-    fn warn_of_missing_bodies(&self, before: &Fleet) {
-        let fleet = self.fleet();
-        for rule in fleet.alerts.iter().filter(|rule| !before.alerts.contains(rule)) {
-            if let Some(warning) = webhook_format::missing_body_warning(rule, &fleet.base) {
-                self.notice(format!("warning: {warning}"));
-            }
-        }
     }
 
     /// Loads the catalogue from the data directory and attaches it to `fleet`. This is only needed

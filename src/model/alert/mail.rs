@@ -42,7 +42,9 @@ impl MailSettings {
         let sources = [in_url, self.password.is_some(), self.password_file.is_some()];
         let problem = match (has_user, sources.iter().filter(|is_given| **is_given).count()) {
             (false, 0) | (true, 1) => return Ok(()),
-            (false, _) => "the password needs a user name, as in smtps://alerts%40example.org@HOST",
+            (false, _) => {
+                "the password needs a user name in the URL, as in alerts%40example.org@HOST"
+            }
             (true, 0) => "the user name needs a password: add \"password_file\" or \"password\"",
             (true, _) => {
                 "give only one of \"password\", \"password_file\" and a password in the URL"
@@ -96,7 +98,8 @@ impl FromStr for SmtpUrl {
     type Err = String;
 
     fn from_str(text: &str) -> Result<SmtpUrl, String> {
-        let expected = "expected a URL such as \"smtps://user@host\" or \"smtp://host:25\"";
+        let expected =
+            "expected a URL such as \"smtp://user@host:587\" or \"smtps://user@host:465\"";
         let (scheme, authority) = text.split_once("://").ok_or(expected)?;
         let is_implicit_tls = scheme.eq_ignore_ascii_case("smtps");
         if !is_implicit_tls && !scheme.eq_ignore_ascii_case("smtp") {

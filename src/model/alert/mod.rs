@@ -171,7 +171,7 @@ impl FromStr for PayloadFormat {
 
     /// Parses the name of a built-in format. Text that contains a placeholder is a template.
     fn from_str(text: &str) -> Result<PayloadFormat, String> {
-        if let Some(format) = PayloadFormat::named(text) {
+        if let Some(format) = PayloadFormat::named(&text.to_ascii_lowercase()) {
             return Ok(format);
         }
         if text.contains("{{") {
@@ -213,8 +213,8 @@ pub struct AlertRule {
     /// The targets that this receiver is notified about.
     pub targets: Vec<Pattern>,
     pub method: DeliveryMethod,
-    /// Whether the fleet file gives a webhook `"body": "json"`, although that is the default.
-    pub is_json_explicit: bool,
+    /// Whether the fleet file has no `body`, so that a webhook's URL decides the format.
+    pub infers_format: bool,
     /// Additional headers for a webhook's requests.
     pub headers: Vec<HeaderTemplate>,
     pub proxy: Option<UrlTemplate<ProxyUrl>>,
@@ -242,9 +242,11 @@ impl AlertRule {
     /// Checks that every environment variable in the rule is set and has a valid value.
     pub fn check_environment(&self, environment: Environment<'_>) -> Result<(), String> {
         match &self.method {
-            DeliveryMethod::Webhook { url, body } => {
+            DeliveryMethod::Webhook { url, .. } => {
                 let endpoint = url.resolve(environment)?;
-                body.check(&endpoint.url).map_err(|reason| url.describe_invalid(reason))?;
+                self.format_for(&endpoint.url)
+                    .check(&endpoint.url)
+                    .map_err(|reason| url.describe_invalid(reason))?;
             }
             DeliveryMethod::Mail(mail) => {
                 mail.resolve(environment)?;
@@ -277,6 +279,17 @@ impl AlertRule {
                 Some(body)
             }
         }
+    }
+
+    /// Returns the format in which to post to `url`. Without a `body`, that is the format of the URL's
+    /// service, if the URL has what that needs.
+    pub fn format_for(&self, url: &HttpUrl) -> PayloadFormat {
+        if !self.infers_format {
+            return self.format().cloned().unwrap_or_default();
+        }
+        PayloadFormat::of_service(url)
+            .filter(|format| format.check(url).is_ok())
+            .unwrap_or_default()
     }
 
     /// Returns the interval at which the alert for an ongoing problem is resent, or `None` if it is

@@ -38,6 +38,13 @@ impl PayloadFormat {
         PayloadFormat::named(service)
     }
 
+    /// Like [`PayloadFormat::of_service`], but also recognises Gotify by its path. That is only for
+    /// commands, which show their choice, because other receivers have such URLs too.
+    pub fn of_typed_url(url: &HttpUrl) -> Option<PayloadFormat> {
+        let is_gotify = url.target.contains("/message?token=");
+        PayloadFormat::of_service(url).or(is_gotify.then_some(PayloadFormat::Gotify))
+    }
+
     /// Returns the names of all built-in formats.
     pub fn names() -> Vec<&'static str> {
         FORMS.iter().map(|(name, _)| *name).collect()

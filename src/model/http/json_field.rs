@@ -5,21 +5,24 @@ use std::cmp::Ordering;
 use crate::base::json::{Kind, Value, quote};
 
 /// Returns the field at a dotted path, or `None` if it is missing. Keys may contain dots themselves,
-/// so the longest key that exists is used.
+/// so the longest key that exists is used. `a[0]` means `a.0`, unless it is a key too.
 pub fn find_field<'a>(value: Value<'a>, path: &str) -> Option<Value<'a>> {
     if let Some(found) = child(value, path) {
         return Some(found);
     }
-    let mut dots = path.rmatch_indices('.').map(|(dot, _)| dot);
-    let (parent, dot) = dots.find_map(|dot| Some((child(value, &path[..dot])?, dot)))?;
-    find_field(parent, &path[dot + 1..])
+    let mut ends = path.rmatch_indices(['.', '[']).map(|(end, _)| end);
+    let (parent, end) = ends.find_map(|end| Some((child(value, &path[..end])?, end)))?;
+    let rest = &path[end..];
+    find_field(parent, rest.strip_prefix('.').unwrap_or(rest))
 }
 
 fn child<'a>(value: Value<'a>, key: &str) -> Option<Value<'a>> {
+    let in_brackets = key.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    let wanted: Option<usize> = in_brackets.unwrap_or(key).parse().ok();
     if value.kind() != Kind::Array {
-        return value.get(key);
+        return value.get(key).or_else(|| value.get(in_brackets.filter(|_| wanted.is_some())?));
     }
-    let wanted: usize = key.parse().ok()?;
+    let wanted = wanted?;
     let mut index = 0;
     let mut found = None;
     value.each_item(|item| {
@@ -108,13 +111,20 @@ mod tests {
     fn fields_are_found_by_path_and_compared_with_their_types() {
         let document =
             br#"{"a": {"b": [5, {"c": null}]}, "x.y": {"z": "\u00e9"}, "n": 1500, "zero": -0.0,
-            "id": 9007199254740993, "flag": true, "0": {"p": 1, "q": [2]}}"#;
+            "id": 9007199254740993, "flag": true, "l[0]": 1, "l": [2, [3]], "0": {"p": 1, "q": [2]}}"#;
         let document = json::parse(document).unwrap();
         for (path, expected, outcome) in [
             ("a.b.0", "5", Some(true)),
             ("a.b.0", "\"5\"", Some(false)),
             ("a.b.1.c", "null", Some(true)),
             ("a.b.2", "null", None),
+            ("a.b[0]", "5", Some(true)),
+            ("a.b[1].c", "null", Some(true)),
+            ("a.b[2]", "null", None),
+            ("[0].q[0]", "2", Some(true)),
+            ("a[b]", "null", None),
+            ("l[0]", "1", Some(true)),
+            ("l[1][0]", "3", Some(true)),
             ("a.c", "null", None),
             ("flag.x", "true", None),
             ("flag", "\"true\"", Some(false)),

@@ -40,7 +40,7 @@ impl JsonTest {
         match operator {
             Some(Exists) if operand.bool().is_none() => Err("expected true or false"),
             Some(Min | Max) if !matches!(operand.kind(), Kind::Number(_)) => {
-                Err("expected a number without quotes")
+                Err("expected a number")
             }
             Some(MinLength) if operand.u64().is_none() => Err("expected a whole number"),
             _ => Ok(JsonTest { path: path.to_string(), operator, operand: compact_json(operand) }),

@@ -13,7 +13,7 @@ use std::fmt;
 use std::str::FromStr;
 
 pub use json_field::{compact_json, find_field};
-pub use json_test::JsonTest;
+pub use json_test::{JsonOperator, JsonTest};
 
 use crate::base::keyword::words;
 use crate::base::secret::{HeaderTemplate, Secret, SecretHeader, Template};

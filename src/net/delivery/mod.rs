@@ -156,14 +156,14 @@ impl Delivery<'_> {
         let message = &attempt.message;
         match &self.rule.method {
             DeliveryMethod::Run(argv) => command::run(argv, message, self.rule.timeout, self.dir)?,
-            DeliveryMethod::Webhook { url, body } => {
+            DeliveryMethod::Webhook { url, .. } => {
                 let endpoint = url.resolve(self.environment).map_err(Error::new)?;
-                self.post(endpoint, body, message).map_err(|failed| {
+                self.post(endpoint, message).map_err(|failed| {
                     failed.reworded(|text| url.conceal(text, self.environment))
                 })?;
             }
-            DeliveryMethod::WebhookFile { file, body } => {
-                self.post(self.read_webhook_file(file, body)?, body, message)?;
+            DeliveryMethod::WebhookFile { file, .. } => {
+                self.post(self.read_webhook_file(file)?, message)?;
             }
             DeliveryMethod::Mail(mail) => {
                 return self.send_mail(mail, attempt).map_err(|failed| {
@@ -187,8 +187,8 @@ impl Delivery<'_> {
         Some(match &self.rule.method {
             DeliveryMethod::Run(_) => return None,
             DeliveryMethod::Webhook { url, .. } => url.resolve(self.environment).ok()?.url.address,
-            DeliveryMethod::WebhookFile { file, body } => {
-                self.read_webhook_file(file, body).ok()?.url.address
+            DeliveryMethod::WebhookFile { file, .. } => {
+                self.read_webhook_file(file).ok()?.url.address
             }
             DeliveryMethod::Mail(mail) => mail.resolve(self.environment).ok()?.0.address,
         })
@@ -198,25 +198,28 @@ impl Delivery<'_> {
         Route::new(self.dialer, self.rule.proxy.as_ref(), self.environment).map_err(Error::new)
     }
 
-    fn read_webhook_file(&self, file: &str, format: &PayloadFormat) -> Result<Endpoint<HttpUrl>> {
+    fn read_webhook_file(&self, file: &str) -> Result<Endpoint<HttpUrl>> {
         // Reject a URL given as a file name, because a "file not found" error would print the URL,
         // which may be secret.
         if file.contains("://") {
             return Err(Error::new("\"webhook_file\" is a URL instead of a path: use \"webhook\""));
         }
         let endpoint = files::read_url(&self.dir.join(file))?;
-        format.check(&endpoint.url).context(|| format!("webhook file {file}"))?;
+        self.rule
+            .format_for(&endpoint.url)
+            .check(&endpoint.url)
+            .context(|| format!("webhook file {file}"))?;
         Ok(endpoint)
     }
 
     /// Posts `message` to a webhook, through the rule's proxy if it has one. A message that is
-    /// rejected as too large is split or shortened, if `format` allows that.
+    /// rejected as too large is split or shortened, if the format allows that.
     fn post(
         &self,
         endpoint: Endpoint<HttpUrl>,
-        format: &PayloadFormat,
         message: &Notification,
     ) -> Result<(), DeliveryError> {
+        let format = self.rule.format_for(&endpoint.url);
         let route = self.route()?;
         let headers = self.rule.headers.iter().map(|header| header.expand(self.environment));
         let headers = headers.collect::<Result<_, _>>().map_err(Error::new)?;

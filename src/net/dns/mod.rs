@@ -33,6 +33,7 @@ pub struct ResponseCode(u16);
 
 impl ResponseCode {
     pub const NOERROR: ResponseCode = ResponseCode(0);
+    pub const SERVFAIL: ResponseCode = ResponseCode(2);
     pub const NXDOMAIN: ResponseCode = ResponseCode(3);
 }
 

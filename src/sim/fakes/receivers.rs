@@ -39,7 +39,7 @@ impl Receivers {
 fn rule(name: &str, url: &str) -> AlertRule {
     AlertRule {
         is_on_given: true,
-        is_json_explicit: false,
+        infers_format: false,
         comment: None,
         name: name.parse().unwrap(),
         on: EventKind::ALL.to_vec(),

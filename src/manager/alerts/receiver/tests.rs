@@ -36,7 +36,7 @@ fn subject(text: &str) -> Subject {
 fn rule() -> AlertRule {
     AlertRule {
         is_on_given: true,
-        is_json_explicit: false,
+        infers_format: false,
         comment: None,
         name: name("ops"),
         on: EventKind::ALL.to_vec(),

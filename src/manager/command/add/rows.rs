@@ -15,7 +15,7 @@ use crate::fleet::edit::{Setting, fail_on_problems};
 use crate::fleet::{
     BUILT_IN, Fleet, FleetAgent, FleetTarget, NO_PORT, Placements, RowTraits, SCHEMES_HINT,
     Service, SkipReason, USES_UDP, default_name_for, has_udp_scheme, naming, require_interface,
-    scheme_problem, unspoken_scheme,
+    unspoken_scheme, url_problem,
 };
 use crate::model::{CheckKind, Name, TargetAddress};
 use crate::sys::container;
@@ -169,8 +169,6 @@ impl AddOutcome {
         }
         if *kind == CheckKind::Ping {
             self.note(PINGED, name);
-        } else if kind.uses_tcp() && row.text.to_lowercase().contains("dns://") {
-            self.note(format!("{{}} only checks that the TCP port is open; to send a query, add a name: dns://{address}/example.org"), name);
         }
         if kind.is_heartbeat() {
             self.heartbeats.push(name.clone());
@@ -589,7 +587,7 @@ fn new_target<'f>(
     if !row.is_named && has_udp_scheme(&row.text) {
         return Err(SkipReason::Unsupported(USES_UDP));
     }
-    if let Some(message) = scheme_problem(&row.text) {
+    if let Some(message) = url_problem(&row.text) {
         return Err(SkipReason::Unparsable(message));
     }
     let (address, exchange) = row.endpoint.clone()?;
@@ -682,7 +680,9 @@ fn has_check(target: &FleetTarget, row: &Service, listed: &Exchange) -> bool {
     let (Some(old), Some(new)) = (existing.http_preset(), listed.http_preset()) else {
         let is_same_protocol = existing.tls == listed.tls && existing.script == listed.script;
         // Earlier releases ignored a list's type column, and importing it again must add nothing.
-        let lacks_only_type = *existing == Exchange::default() && !row.text.contains("://");
+        let only_connects =
+            Exchange { is_tls_implied: existing.is_tls_implied, ..Exchange::default() };
+        let lacks_only_type = *existing == only_connects && !row.text.contains("://");
         return is_same_protocol || lacks_only_type || *listed == Exchange::default();
     };
     let is_same_login = (&old.user, &old.http.password) == (&new.user, &new.http.password);

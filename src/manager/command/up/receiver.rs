@@ -37,7 +37,8 @@ impl Webhook {
             ));
         };
         let endpoint: Endpoint<HttpUrl> = url.parse()?;
-        let format = PayloadFormat::detect(&endpoint.url);
+        let format = PayloadFormat::of_typed_url(&endpoint.url);
+        let format = format.unwrap_or_else(|| PayloadFormat::detect(&endpoint.url));
         format.check(&endpoint.url)?;
         if format == PayloadFormat::Ntfy && &*endpoint.url.target == "/" {
             return Err(Error::new("the topic is missing, as in https://ntfy.sh/my-topic"));
@@ -96,7 +97,6 @@ pub(super) fn add_and_test(
     let fleet = fleet_file::read(&editor.path)?;
     let existing = fleet.alerts.iter().find(|rule| webhook.is_used_by(rule, &fleet, environment));
     if let Some(rule) = existing {
-        // The test itself warns about JSON.
         let advice = webhook_format::advise(Some(rule), rule, &fleet.base)
             .filter(|_| rule.format() != Some(&PayloadFormat::Json));
         if let Some(Advice::Hint(hint)) = advice {

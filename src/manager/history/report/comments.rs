@@ -7,19 +7,18 @@ use crate::base::sort::CompactSort;
 use crate::fleet::Fleet;
 use crate::model::maintenance::{Maintenance, Span, Weekly, any_matches};
 
-/// The settings of a window, apart from its targets and texts.
+/// The settings of a window, apart from its targets, texts and zone. The zone may have been another.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Schedule {
     weekly: Option<Weekly>,
     span: Span,
-    zone: Option<String>,
     exclude: bool,
 }
 
 impl Schedule {
     fn of(window: &Maintenance) -> Schedule {
         let Maintenance { weekly, span, exclude, .. } = *window;
-        Schedule { weekly, span, zone: window.zone.clone(), exclude }
+        Schedule { weekly, span, exclude }
     }
 }
 

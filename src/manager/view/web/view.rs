@@ -270,11 +270,10 @@ impl View {
 
     /// Describes when the target is checked, as a heading and a text.
     pub fn describe_schedule(&self, target: &ListedTarget) -> (&'static str, String) {
-        let config = self.config(target);
-        if let Some(timing) = config.kind.timing() {
+        let settings = self.names.fleet.resolved(self.config(target));
+        if let Some(timing) = settings.kind.timing() {
             return ("Heartbeat", timing.to_string());
         }
-        let settings = self.names.fleet.resolved(config);
         let [interval, timeout] = [settings.interval, settings.timeout].map(format_duration);
         ("Probe", format!("every {interval}, timeout {timeout}"))
     }
@@ -383,7 +382,7 @@ impl View {
             return None;
         }
         let config = self.config(self.find_by_display_name(status.name.as_str())?);
-        let timing = config.kind.timing()?;
+        let timing = self.names.fleet.resolved(config).kind.timing()?;
         let past = &self.trends.lock_data().past;
         let mut check_ins = past.check_ins(&config.name, &self.part);
         let window = Span { from: past.scope.window.from.min(self.now), until: self.now };

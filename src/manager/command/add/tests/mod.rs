@@ -345,7 +345,7 @@ fn a_typed_host_without_a_port_is_pinged_and_the_user_is_told() {
         ("a=10.0.0.1 445", "10.0.0.1:445", ""),
         ("a=dns://h/x b=dns://h/x?type=MX", "dns://h/x dns://h/x?type=MX", ""),
         ("a=http://h/?key=${KEY}", "h:80", "write ${env:NAME}"),
-        ("a=dns://h:53", "h:53", "dns://h:53/example.org"),
+        ("a=dns://h:53", "dns://h:53", ""),
     ] {
         let words: Vec<String> = typed.split(' ').map(str::to_string).collect();
         let mut fleet = Fleet::default();

@@ -224,10 +224,27 @@ fn the_mistakes_of_a_long_list_are_on_the_screen_with_the_question() {
 }
 
 #[test]
+fn defaults_alone_do_not_make_a_fleet_file() {
+    for (defaults, list, is_offered) in [
+        (r#"{"timeout_seconds": 10}"#, "monitors", true),
+        (r#"{"timeout": 10}"#, "monitors", true),
+        (r#"{"follow_redirects": true}"#, "services", true),
+        (r#"{"intervall": 10}"#, "services", false),
+        (r#"{"interval": 10}"#, "servers", false),
+        (r#"{"timeout_seconds": 10}"#, "targets", false),
+    ] {
+        let entry = r#"{"name": "Gym", "url": "http://127.0.0.1:9/up", "component_id": "a1"}"#;
+        let file = format!(r#"{{"defaults": {defaults}, "{list}": [{entry}]}}"#);
+        let out = Desk::new(&[("my.json", &file)]).run("1|DIR/my.json|q");
+        assert_eq!(out.contains("Convert it"), is_offered, "{out}");
+    }
+}
+
+#[test]
 fn a_loaded_file_gets_the_warnings_of_validate() {
-    let warned = r#"{"targets": ["ns dns://127.0.0.1:1"]}"#;
+    let warned = r#"{"targets": ["web htps://127.0.0.1:1"]}"#;
     let desk = Desk::new(&[("a.json", warned), ("b.json", ALONE)]);
-    assert!(desk.run("1|DIR/a.json").contains("warning: targets[0] only checks that the TCP port"));
+    assert!(desk.run("1|DIR/a.json").contains("warning: targets[0]: htps:// would only check"));
     assert!(desk.run("4").contains("warning: "));
     desk.run("1|DIR/b.json");
     assert!(!desk.run("1|DIR/b.json").contains("warning"));

@@ -179,6 +179,7 @@ fn outages_in_excluded_maintenance_are_not_listed() {
         weekly: None,
         span: Span { from: ago(510 * S), until: ago(350 * S) },
         exclude: true,
+        is_utc: false,
         zone: None,
         clock: None,
         title: None,
