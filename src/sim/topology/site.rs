@@ -458,5 +458,5 @@ fn server_of<'w>(world: &'w World, target: &Target) -> &'w Server {
 }
 
 fn lines(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
-    bytes.split(|byte| *byte == b'\n').filter(|line| !line.is_empty())
+    bytes.split_inclusive(|byte| *byte == b'\n').map(|line| &line[..line.len() - 1])
 }
