@@ -476,8 +476,10 @@ impl Members for ClockDetail {
 
     fn write_members(&self, o: &mut Object<'_>) {
         match self {
-            ClockDetail::Set => o,
-            ClockDetail::Path(path) => o.field("path", path),
+            ClockDetail::Set => {}
+            ClockDetail::Path(path) => {
+                o.field("path", path);
+            }
             ClockDetail::Line { path, evidence } => {
                 o.field("path", path);
                 match evidence {
@@ -485,13 +487,13 @@ impl Members for ClockDetail {
                     LineEvidence::Addresses(addresses) => o.field("addresses", addresses),
                     LineEvidence::Lans(lans) => o.field("lans", lans),
                     LineEvidence::Trace(trace) => o.field("trace", trace),
-                }
+                };
             }
-            ClockDetail::Note { target, text } => o.field("target", target).field("note", text),
-            ClockDetail::CheckIn { target, run } => {
-                return run.write_members(o.field("target", target));
+            ClockDetail::Note { target, text } => {
+                o.field("target", target).field("note", text);
             }
-        };
+            ClockDetail::CheckIn { target, run } => run.write_members(o.field("target", target)),
+        }
     }
 }
 
