@@ -57,7 +57,7 @@ impl Fleet {
         let epoch = current.epoch;
         status.more = true;
         self.agents[a].enter();
-        let beat = Message::Beat { at: clock::wall(), status: Some(status.clone()) };
+        let beat = Message::Beat { at: clock::wall(), status: Some(Box::new(status.clone())) };
         self.send_message(m, link, &beat)?;
         let output = link.say();
         self.truth.record_manager_output(m, output.as_bytes())?;
@@ -87,7 +87,7 @@ impl Fleet {
         let last = next - 1 + self.dice.below(UNSENT_MAX);
         current.last = last;
         self.agents[a].enter();
-        let beat = Message::Beat { at: clock::wall(), status: Some(status) };
+        let beat = Message::Beat { at: clock::wall(), status: Some(Box::new(status)) };
         self.send_message(m, link, &beat)?;
         self.truth.forgets(m, epoch, last);
         link.settle().map_err(|error| error.to_string())

@@ -81,7 +81,7 @@ fn beat(epoch: Epoch, last: u64) -> Message {
     let epochs = vec![EpochRange { epoch, first, last }];
     let status = Some(Status { more: false, epochs, ..Status::default() });
     let at = clock::wall();
-    Message::Beat { at, status }
+    Message::Beat { at, status: status.map(Box::new) }
 }
 
 impl Fake {

@@ -1064,9 +1064,10 @@ mod tests {
         // It never sent such a number. So the manager knows another past of it, and gets a new epoch.
         let said = session.next_output();
         let beat = Message::parse(said.split(|byte| *byte == b'\n').next().unwrap()).unwrap();
-        let Message::Beat { status: Some(Status { epochs, forks, .. }), .. } = beat else {
+        let Message::Beat { status: Some(status), .. } = beat else {
             panic!("{beat:?}");
         };
+        let Status { epochs, forks, .. } = *status;
         assert_eq!(forks, [Fork { epoch: epochs[0].epoch, of: epoch, after: 0 }]);
         let resume = Message::Resume(vec![(epochs[0].epoch, 0).into()]).line();
         session.receive(resume.as_bytes().trim_ascii_end()).unwrap();
@@ -1085,7 +1086,7 @@ mod tests {
         let said = session.next_output();
         let mut messages = said.split(|byte| *byte == b'\n').map(Message::parse);
         let status = messages.find_map(|message| match message {
-            Ok(Message::Beat { status, .. }) => status,
+            Ok(Message::Beat { status, .. }) => status.map(|status| *status),
             _ => None,
         });
         status.unwrap()
@@ -1359,8 +1360,7 @@ mod tests {
             let out = session.next_output();
             for line in out.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
                 known.take(line);
-                if let Ok(Message::Beat { status: Some(Status { compare: Some(_), .. }), .. }) =
-                    Message::parse(line)
+                if matches!(Message::parse(line), Ok(Message::Beat { status: Some(status), .. }) if status.compare.is_some())
                 {
                     session.receive(resume.as_bytes().trim_ascii_end()).unwrap();
                 }

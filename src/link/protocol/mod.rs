@@ -303,7 +303,7 @@ pub enum Message {
     /// A periodic keepalive. An agent includes its status.
     Beat {
         at: Wall,
-        status: Option<Status>,
+        status: Option<Box<Status>>,
     },
     /// Sent by a manager to say where the agent should resume: the last sequence number that the
     /// manager has stored for each epoch.

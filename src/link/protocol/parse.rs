@@ -79,14 +79,14 @@ impl Field for SocketAddr {
 }
 
 /// The status in a keepalive, which is `None` for a manager's.
-impl Members for Option<Status> {
-    fn read_members(members: &[Member<'_>]) -> Result<Option<Status>, String> {
+impl Members for Option<Box<Status>> {
+    fn read_members(members: &[Member<'_>]) -> Result<Option<Box<Status>>, String> {
         if !has_key("epochs")(members) {
             return Ok(None);
         }
         let up =
             has_key("up_ms")(members).then(|| HostUptime::read_members(members)).transpose()?;
-        Ok(Some(Status { up, ..Status::read_members(members)? }))
+        Ok(Some(Box::new(Status { up, ..Status::read_members(members)? })))
     }
 
     fn write_members(&self, o: &mut Object<'_>) {

@@ -59,8 +59,8 @@ fn every_message() -> Vec<Message> {
         Message::LineSettings { at: Wall(1), settings: LineSettings::default() },
         Message::SlowLimits { at: Wall(1), us: vec![5_000, 300_000] },
         Message::SlowLimits { at: Wall(1), us: Vec::new() },
-        Message::Beat { at: Wall(1), status: Some(Status::default()) },
-        Message::Beat { at: Wall(1), status: Some(status) },
+        Message::Beat { at: Wall(1), status: Some(Box::new(Status::default())) },
+        Message::Beat { at: Wall(1), status: Some(Box::new(status)) },
         Message::Resume(vec![
             Cursor { record: Some(8), c: Some("9a0c44e1".into()), ..(Epoch(5), 9).into() },
             (Epoch(6), 0).into(),
@@ -144,7 +144,7 @@ fn the_largest_lists_fit_a_line() {
         version: None,
         http: None,
     };
-    let beat = Message::Beat { at: Wall(u64::MAX), status: Some(status) };
+    let beat = Message::Beat { at: Wall(u64::MAX), status: Some(Box::new(status)) };
     assert!(beat.line().len() <= LINE_BYTES_MAX);
     let target = TargetNow {
         target: "x".repeat(128).parse().unwrap(),

@@ -45,7 +45,7 @@ fn stand_in(site: &Site, manager: std::net::SocketAddr) {
     peer.hear(|m| matches!(m, Message::Hello(..)));
     let epochs = vec![EpochRange { epoch, first: 1, last }];
     let status = Some(Status { epochs, ..Status::default() });
-    peer.say(&Message::Beat { at: Wall(0), status });
+    peer.say(&Message::Beat { at: Wall(0), status: status.map(Box::new) });
     let Message::Resume(cursors) = peer.hear(|m| matches!(m, Message::Resume(_))) else {
         unreachable!("a resume was heard");
     };

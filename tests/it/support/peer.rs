@@ -73,7 +73,7 @@ impl Peer {
         let Message::Beat { status, .. } = beat else {
             unreachable!("a beat was heard");
         };
-        peer.status = status.expect("an agent's beat has a status");
+        peer.status = *status.expect("an agent's beat has a status");
         let epochs = peer.status.epochs.iter();
         let cursors = epochs.map(|range| (range.epoch, 0).into()).collect();
         peer.say(&Message::Resume(cursors));

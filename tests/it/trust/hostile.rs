@@ -74,7 +74,7 @@ const TRICKS: [Trick; 9] = [
             ..Status::default()
         };
         let status = Some(status);
-        Message::Beat { at: Wall(AT_MAX), status }.line()
+        Message::Beat { at: Wall(AT_MAX), status: status.map(Box::new) }.line()
     }),
     ("times and durations at their limits", |_, n| {
         let at = [0, AT_MAX, 1, AT][n as usize % 4];
@@ -175,7 +175,7 @@ fn play(at: SocketAddr, key: Key, run: u64, trick: fn(u64, u64) -> String) -> u6
     peer.hear(|m| matches!(m, Message::Hello(..)));
     let status = Status { epochs: vec![range(run)], ..Status::default() };
     let status = Some(status);
-    peer.say(&Message::Beat { at: Wall(AT), status });
+    peer.say(&Message::Beat { at: Wall(AT), status: status.map(Box::new) });
     peer.hear(|m| matches!(m, Message::Resume(_)));
     peer.say(&Message::Epoch(epoch(run)));
     let began = Instant::now();

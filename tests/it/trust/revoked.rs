@@ -62,7 +62,7 @@ fn a_revoked_agent_that_does_not_obey_is_cut_and_nothing_more_is_stored() {
     attic.hear(|m| matches!(m, Message::Hello(..)));
     let range = EpochRange { epoch: epoch(0), first: 1, last: 40 };
     let status = Some(Status { epochs: vec![range], ..Status::default() });
-    attic.say(&Message::Beat { at: Wall(0), status });
+    attic.say(&Message::Beat { at: Wall(0), status: status.map(Box::new) });
     attic.hear(|m| matches!(m, Message::Resume(_)));
     attic.say(&Message::Epoch(epoch(0)));
     let mut send = |numbers: std::ops::RangeInclusive<u64>| {

@@ -169,7 +169,7 @@ impl Sender {
         if !is_blank_due || !is_known || status.compare.is_some() {
             self.reported = news;
             self.reported_at = now;
-            push(out, &Message::Beat { at: clock::wall(), status: Some(status) });
+            push(out, &Message::Beat { at: clock::wall(), status: Some(Box::new(status)) });
         }
         if is_blank_due {
             out.push(b'\n');

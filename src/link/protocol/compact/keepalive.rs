@@ -42,7 +42,7 @@ pub(super) fn restore(short: &Value<'_>, previous: &Status) -> Result<String, St
         read_quality_row(&short.field::<Vec<u64>>("quality")?, quality)?;
         quality.unconfirmed = short.field::<Option<bool>>("unconfirmed")?.unwrap_or(false);
     }
-    Ok(Message::Beat { at: short.field("at")?, status: Some(status) }.line())
+    Ok(Message::Beat { at: short.field("at")?, status: Some(Box::new(status)) }.line())
 }
 
 fn quality_row(quality: &LineQuality) -> Vec<u64> {

@@ -89,7 +89,7 @@ fn status_in(line: &[u8]) -> Option<Status> {
         return None;
     }
     match Message::parse(line) {
-        Ok(Message::Beat { status, .. }) => status,
+        Ok(Message::Beat { status, .. }) => status.map(|status| *status),
         _ => None,
     }
 }

@@ -136,7 +136,11 @@ fn any_sequence_of_lines_survives_byte_for_byte() {
                     3..6 => {
                         advance(&mut status, seq, &mut dice);
                         let status = Some(status.clone());
-                        lines += &Message::Beat { at: Wall(dice.below(1 << 41)), status }.line();
+                        lines += &Message::Beat {
+                            at: Wall(dice.below(1 << 41)),
+                            status: status.map(Box::new),
+                        }
+                        .line();
                     }
                     _ => lines += &line,
                 }

@@ -381,7 +381,7 @@ mod tests {
             let epochs = vec![EpochRange { epoch: Epoch(1), first: 1, last: 0 }];
             let version = Some(Release::current());
             let status = Some(Status { epochs, version, ..Status::default() });
-            fixture.send(Message::Beat { at: Wall(0), status });
+            fixture.send(Message::Beat { at: Wall(0), status: status.map(Box::new) });
             let first = fixture.next_offer().unwrap();
             fixture.send(Message::Applied(first.revision));
             fixture

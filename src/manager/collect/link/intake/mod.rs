@@ -337,7 +337,7 @@ impl Intake {
     /// Handles a keepalive, which carries the agent's status and the time `at` on its clock.
     /// Updates the link's state and the clock offset, and queues a comparison of the agent's spool
     /// with the stored history. An error ends the session.
-    fn handle_keepalive(&mut self, at: Wall, status: Option<Status>) -> Result<()> {
+    fn handle_keepalive(&mut self, at: Wall, status: Option<Box<Status>>) -> Result<()> {
         let Some(status) = status else {
             return Err(Error::new("the agent sent a keepalive without its status"));
         };

@@ -53,7 +53,7 @@ fn say(session: &mut SimLink, message: &Message) -> Result<()> {
 
 fn beat(epochs: Vec<EpochRange>, more: bool) -> Message {
     let status = Status { epochs, more, ..Status::default() };
-    Message::Beat { at: Wall(0), status: Some(status) }
+    Message::Beat { at: Wall(0), status: Some(Box::new(status)) }
 }
 
 /// A record of about 200 bytes.
@@ -112,7 +112,9 @@ fn only_a_session_over_the_backup_line_is_renewed() {
         let mut intake = Intake::new(&session.link);
         let addresses = LineAddresses { public: public.parse().ok(), ..LineAddresses::default() };
         let line = Some(LineStatus { addresses, ..LineStatus::default() }.into());
-        intake.handle_keepalive(Wall(0), Some(Status { line, ..Status::default() })).unwrap();
+        intake
+            .handle_keepalive(Wall(0), Some(Box::new(Status { line, ..Status::default() })))
+            .unwrap();
         assert!(intake.renew_on_backup_line().is_ok());
 
         time::set_mono(clock::mono().after(BACKUP_SESSION));
@@ -502,7 +504,7 @@ fn the_rest_of_a_run_continues_under_a_new_epoch_without_a_gap() {
     let range = |epoch, first, last| vec![EpochRange { epoch, first, last }];
     let status = |epochs| Status { epochs, ..Status::default() };
     let tell = |session: &mut SimLink, status: Status| {
-        say(session, &Message::Beat { at: Wall(0), status: Some(status) }).unwrap();
+        say(session, &Message::Beat { at: Wall(0), status: Some(Box::new(status)) }).unwrap();
         resumed(session)
     };
     let answer = |epoch, seq, record: u64| Cursor {
@@ -573,7 +575,7 @@ fn records_that_a_run_has_forgotten_become_a_gap_although_earlier_ones_are_still
     let forks = vec![Fork { epoch: new, of: old, after: 5 }];
     let epochs = vec![range(old, 1, 5), range(new, 6, 7)];
     let status = Status { epochs, forks, ..Status::default() };
-    let divided = Message::Beat { at: Wall(0), status: Some(status) };
+    let divided = Message::Beat { at: Wall(0), status: Some(Box::new(status)) };
     say(&mut session, &divided).unwrap();
     say(&mut session, &Message::Epoch(old)).unwrap();
     (4..=5).for_each(|seq| send(&mut session, seq));
@@ -731,7 +733,7 @@ fn only_a_window_probe_is_answered_without_a_sync() {
         let epochs = vec![EpochRange { epoch: Epoch(1), first: 1, last: 3 }];
         let status =
             Status { epochs, compare: Some((Epoch(1), compared).into()), ..Status::default() };
-        say(&mut session, &Message::Beat { at: Wall(0), status: Some(status) }).unwrap();
+        say(&mut session, &Message::Beat { at: Wall(0), status: Some(Box::new(status)) }).unwrap();
         let answer = session.say().lines().find_map(|line| match Message::parse(line.as_bytes()) {
             Ok(Message::Resume(cursors)) => Some(cursors[0].seq),
             _ => None,
@@ -746,7 +748,9 @@ fn connect_as(manager: &SimManager, version: Option<Release>) -> Option<SimLink>
     let mut session = manager.begin(&hello.name, &hello).unwrap();
     let epochs = vec![EpochRange { epoch: Epoch(1), first: 1, last: 0 }];
     let status = Some(Status { epochs, version, ..Status::default() });
-    let Err(error) = say(&mut session, &Message::Beat { at: Wall(0), status }) else {
+    let Err(error) =
+        say(&mut session, &Message::Beat { at: Wall(0), status: status.map(Box::new) })
+    else {
         return Some(session);
     };
     assert_eq!(session.say(), "");
