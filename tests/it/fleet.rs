@@ -75,13 +75,17 @@ fn a_manager_starts_with_the_last_fleet_if_its_file_is_damaged() {
     fs::write(&path, fleet(2)).unwrap();
     manager.stderr.line("changed on disk: loaded");
     let half = fleet(2)[..30].to_string();
-    for damaged in [String::new(), "\0".repeat(300), half] {
+    for (damaged, error) in [
+        (String::new(), "fleet.json:1:"),
+        ("\0".repeat(300), "fleet.json: line 1: not UTF-8"),
+        (half, "fleet.json:1:"),
+    ] {
         manager.kill();
         fs::write(&path, damaged).unwrap();
         manager = site.serve(&[]);
         manager.stderr.line("monitoring 2 targets");
         manager.stderr.line("fleet.json: not loaded; the previous configuration stays active");
-        manager.stderr.line("fleet.json:1:");
+        manager.stderr.line(error);
         let status = site.reading(&["status"]);
         assert!(status.contains("the previous configuration stays active"), "{status}");
         assert!(status.contains("\nt1 "), "{status}");
