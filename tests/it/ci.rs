@@ -88,10 +88,10 @@ fn last_line(done: &Finished) -> &str {
 #[test]
 fn the_last_line_of_ci_accounts_for_every_step() {
     for (args, failing, code, expected) in [
-        (&[][..], "", 0, "steps passed: 19; failed: none; skipped: none"),
-        (&[], "test", 1, "steps passed: 18; failed: test; skipped: none"),
-        (&[], "suite NAME=tls", 1, "steps passed: 18; failed: tls; skipped: none"),
-        (&[], "loss", 1, "steps passed: 18; failed: loss; skipped: none"),
+        (&[][..], "", 0, "steps passed: 18; failed: none; skipped: none"),
+        (&[], "test", 1, "steps passed: 17; failed: test; skipped: none"),
+        (&[], "suite NAME=tls", 1, "steps passed: 17; failed: tls; skipped: none"),
+        (&[], "loss", 1, "steps passed: 17; failed: loss; skipped: none"),
         (
             &["dist", "arm", "soak-2"],
             "",
