@@ -173,12 +173,12 @@ impl Site {
         let (session, link) = self.link.as_mut().unwrap();
         loop {
             let to_manager = String::from_utf8(session.next_output()).unwrap();
-            for line in to_manager.lines() {
+            for line in to_manager.lines().filter(|line| !line.is_empty()) {
                 link.hear(line.as_bytes()).unwrap();
             }
             link.settle().unwrap();
             let to_agent = link.say();
-            for line in to_agent.lines() {
+            for line in to_agent.lines().filter(|line| !line.is_empty()) {
                 session.receive(line.as_bytes()).unwrap();
             }
             if to_manager.is_empty() && to_agent.is_empty() {
