@@ -159,7 +159,8 @@ impl Chain<'_> {
             if let (401, Err(failure)) = (status, &mut verdict) {
                 // The status has decided, so incomplete headers only cost the advice.
                 let _ = response.read_headers();
-                if let Some(advice) = challenge::advice(&response.headers) {
+                let has_credentials = self.request.target.sends_credentials();
+                if let Some(advice) = challenge::advice(&response.headers, has_credentials) {
                     failure.text += &format!("; {advice}");
                 }
             }

@@ -109,11 +109,15 @@ fn each_response_has_its_verdict_and_reason() {
             "",
             "unsupported: site.test:PORT: the server speaks only HTTP/2, which this agent lacks",
         ),
-        ("/401", "", "mismatch: 401 Unauthorized"),
+        (
+            "/401",
+            "",
+            "mismatch: 401 Unauthorized; without a login, status=401 checks that the device is alive",
+        ),
         (
             "/camera",
             r#", "user": "me""#,
-            "mismatch: 401 Unauthorized; Digest authentication is not supported, but \"status\": 401 \
+            "mismatch: 401 Unauthorized; Digest authentication is not supported, but status=401 \
              checks that the device is alive",
         ),
         ("/camera", r#", "status": 401"#, "up"),
