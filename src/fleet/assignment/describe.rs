@@ -20,6 +20,8 @@ const HOW_TO_CHOOSE: &str = "to choose, set the target's \"agents\"";
 struct Explanation {
     text: String,
     left_out: Vec<Name>,
+    /// Whether the address means another device in each network.
+    is_local: bool,
 }
 
 impl Explanation {
@@ -32,7 +34,11 @@ impl Explanation {
         };
         let target = if let [target] = targets { target } else { "NAME" };
         let command = hint::manager(&format!("set {target} agents={agent}"));
-        format!("{}; if {who} should probe it, run: {command}", self.text)
+        if self.is_local {
+            format!("{}; if the device is in the network of {who}, run: {command}", self.text)
+        } else {
+            format!("{}; if {who} should probe it, run: {command}", self.text)
+        }
     }
 }
 
@@ -226,7 +232,7 @@ impl Roster<'_> {
             "a group's private address isn't tried by the agents of other groups"
         };
         let text = format!("{reason} ({})", format_list(&left_out, NAMED_MAX));
-        Some(Explanation { text, left_out })
+        Some(Explanation { text, left_out, is_local: target.address.host.is_local() })
     }
 
     /// Says who probes `target`, and why.
@@ -255,7 +261,7 @@ impl Roster<'_> {
         };
         let who = if agents.is_empty() { "nobody".into() } else { format_list(&agents, NAMED_MAX) };
         let text = format!("probed by {who}, because {}", reasons.join(", and "));
-        Explanation { text, left_out }
+        Explanation { text, left_out, is_local: target.address.host.is_local() }
     }
 
     /// Warns if a check succeeds from none of its agents, and is kept from others.

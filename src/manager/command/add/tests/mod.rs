@@ -183,7 +183,7 @@ fn sites_may_have_devices_with_one_name_and_address() {
     let mut fleet = crate::fleet::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
     let by_group = "probed by pi, because its group";
     let without_site = "\nc8-nas: probed by local, because a group's private address isn't tried by the \
-         agents of other groups (pi); if pi should probe it, run: tcpmon-manager set c8-nas agents=pi\n\
+         agents of other groups (pi); if the device is in the network of pi, run: tcpmon-manager set c8-nas agents=pi\n\
          to probe only from c3, use --group c3 (other sites: c7), or run: tcpmon-manager set c8-nas group=c3\n\
          if c8 is a site of its own, give it an agent now: tcpmon-manager invite NAME --group c8";
     let new = |name: &str, group: &str| {
