@@ -5,7 +5,7 @@
 //! is built from the same parts, in [`crate::fleet`]. This module performs no I/O.
 //!
 //! Parsing reports every problem with its line and column, and only ever returns a valid
-//! configuration. Each type declares its keys once, in [`Entry::keys`], which drives parsing,
+//! configuration. Each type declares its keys once, in [`schema::Entry::keys`], which drives parsing,
 //! serialization and the reference documentation.
 
 use std::fmt::Display;

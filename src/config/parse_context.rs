@@ -1,7 +1,7 @@
 //! Reading of JSON values with error reporting: each problem gets a key path and a source position.
 //!
 //! This module is independent of any particular configuration key. Those are declared by the
-//! implementations of [`Entry`](super::Entry). How a value may be spelt depends only on its type: see
+//! implementations of [`Entry`](super::schema::Entry). How a value may be spelt depends only on its type: see
 //! [`is_set`] and [`scalar`].
 
 use std::borrow::Cow;

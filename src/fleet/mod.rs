@@ -2,7 +2,7 @@
 //!
 //! [`parse_fleet`] first parses the individual keys and then validates the rules that span several
 //! entries, so every [`Fleet`] that it returns is valid. To validate a fleet that was built or
-//! modified in code, serialize it with [`Fleet::to_json`] and parse the result.
+//! modified in code, serialize it with `Fleet::to_json` and parse the result.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -142,8 +142,7 @@ impl Hash for InternedName {
 const NAMES_SEEN_MAX: usize = 1_000;
 
 impl NameInterner {
-    /// Like [`NameInterner::name`], but takes bytes. UTF-8 validation is skipped if the name is
-    /// already interned.
+    /// Parses `text` as a name. If that is already interned, it is reused without validation.
     pub fn intern(&mut self, text: &[u8]) -> Result<Name, String> {
         if let Some(InternedName(known)) = self.0.get(text) {
             return Ok(known.clone());

@@ -73,7 +73,7 @@ pub struct Program {
     pub about: &'static str,
     /// Complete usage lines, each starting with `name`.
     pub usage: &'static [&'static str],
-    /// One help line per option, in the format that [`Opt`] describes.
+    /// One help line per option, in the format that `Opt` describes.
     pub opts: &'static [&'static str],
     /// Text to print after the options, or before them if it starts with `Commands`. May be empty.
     pub more: &'static str,

@@ -2,7 +2,7 @@
 //!
 //! A parsed value formats back to text that parses to an equal value. The abbreviated formats for
 //! tables document how they round. Timestamps are machine-readable and in UTC; for local times, see
-//! [`time_zone`](crate::base::time_zone).
+//! `base::time_zone`.
 
 mod address;
 mod address_scope;

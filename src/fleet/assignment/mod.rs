@@ -260,7 +260,7 @@ impl Fleet {
         current.eq(&self.assignments(Some(placements)))
     }
 
-    /// Returns the result of [`Fleet::probed_by`] for every agent, in one pass over the targets.
+    /// Returns the targets that each agent probes, in one pass over the targets.
     pub(crate) fn targets_by_agent(&self) -> HashMap<&Name, Vec<&FleetTarget>> {
         let mut lists: HashMap<&Name, Vec<&FleetTarget>> =
             self.agents.iter().map(|agent| (&agent.name, Vec::new())).collect();

@@ -32,7 +32,7 @@ pub use release::Release;
 pub const VERSION: u64 = 1;
 /// Maximum number of bytes that a peer may send before it is authenticated.
 pub const HELLO_BYTES_MAX: usize = 4 * 1024;
-/// Maximum length in bytes of a line after the handshake, before encryption (see [`encryption`]).
+/// Maximum length in bytes of a line after the handshake, before encryption (see `encryption`).
 pub const LINE_BYTES_MAX: usize = crate::model::record::LINE_BYTES_MAX;
 /// Maximum number of configuration bytes per message, chosen so that the message still fits in a
 /// line after JSON escaping.
@@ -97,7 +97,7 @@ pub struct Hello {
     pub capabilities: Option<Capabilities>,
     /// The local IP address of an agent's end of the connection, which lets the manager detect NAT.
     pub addr: Option<IpAddr>,
-    /// Whether the sender is a manager that reads the [`compact`] form.
+    /// Whether the sender is a manager that reads the compact form of records.
     pub compact: bool,
     /// Whether the sender is a manager that takes a blank line as a keepalive, and answers with one.
     pub blanks: bool,

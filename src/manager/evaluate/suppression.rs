@@ -117,7 +117,12 @@ pub(super) struct Excused {
     pub until: Option<Wall>,
 }
 
-/// Like [`suppressed`], but also returns the end of a grace that is over.
+/// Returns the state changes of `timeline` as of `now`. Wherever an uplink or dependency outage in
+/// `causes` explains why the target is down, the state is changed to `replacement`.
+///
+/// If the target stays down after the uplink or dependency recovers, this counts as the target's
+/// own outage after a grace, whose end is returned too. If that is still to come, the caller must
+/// call this function again then, even if there are no new results.
 pub(super) fn suppress(
     timeline: &Timeline,
     rules: &Versioned<Rules>,

@@ -345,7 +345,7 @@ impl Silences {
     ///
     /// # Errors
     ///
-    /// Fails if a pattern matches no target, if there is no silence to lift, or if [`SILENCES_MAX`]
+    /// Fails if a pattern matches no target, if there is no silence to lift, or if `SILENCES_MAX`
     /// would be exceeded.
     pub fn apply(&mut self, request: &SilenceRequest, fleet: &Fleet, now: Wall) -> Result<String> {
         match request {

@@ -147,8 +147,9 @@ impl<'a> AgentIndex<'a> {
 }
 
 impl<'s> LocationMatrix<'s> {
-    /// Like [`LocationMatrix::new`], with at most `max_columns` columns. The locations whose results
-    /// differ most from the rest keep their own, and the others are merged into one.
+    /// Builds a row for each target, in order, and a column for each agent that probes any of them.
+    /// Beyond `max_columns`, the locations whose results differ most from the rest keep their own
+    /// column, and the others are merged into one.
     pub fn within(
         targets: &[TargetStatus<'s>],
         agents: &[AgentStatus],

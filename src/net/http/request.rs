@@ -61,7 +61,11 @@ pub(super) struct RequestHead {
     pub(super) expects_continue: bool,
 }
 
-/// Reads the request line and the headers. Returns the same errors as [`read`].
+/// Reads the request line and the headers.
+///
+/// # Errors
+///
+/// Returns the error response to send, or `None` if the client disconnected or timed out.
 pub(super) fn read_head(source: &mut dyn BufRead) -> Result<RequestHead, Option<Reply>> {
     let mut budget = HEAD_BYTES_MAX;
     let mut line = Vec::new();
@@ -145,7 +149,7 @@ fn take_check_in_query(request_line: &[u8]) -> (Vec<u8>, Vec<(String, String)>) 
 }
 
 impl RequestHead {
-    /// Reads the body and returns the complete request. Fails in the same way as [`read`]. The body
+    /// Reads the body and returns the complete request. Fails like [`read_head`]. The body
     /// of an [`Upload`] is left for [`skim_chunks`].
     pub(super) fn read_body(
         self,

@@ -2,7 +2,7 @@
 //!
 //! The system's resolver blocks and can't be cancelled, so lookups run on a pool of threads, and
 //! concurrent callers share one lookup per name. A caller whose name has recent addresses in the
-//! [`cache`] does not wait at all: the name is refreshed in the background.
+//! `cache` does not wait at all: the name is refreshed in the background.
 
 pub(crate) mod cache;
 mod confirm;

@@ -195,7 +195,7 @@ impl Index {
     ///
     /// After a failed fsync, a later one may report success even though data was lost. The file is
     /// therefore rewritten if this fsync fails, or if an earlier one did (`trust` is
-    /// [`SyncTrust::Lost`]).
+    /// `SyncTrust::Lost`).
     pub fn make_durable(&self, epoch: Epoch, trust: SyncTrust) -> Result<()> {
         let Some(newest) = self.epoch(epoch).and_then(|e| e.segments.last()) else {
             return Ok(());

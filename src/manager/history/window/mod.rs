@@ -763,7 +763,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Spans::new(spans).intersection(&selection.spans_of(catalogue_target))
     }
 
-    /// Like [`HistoryWindow::outages`], but an outage that began before `window` keeps its start and length.
+    /// Returns up to [`OUTAGES_MAX`] outages that reach into `window`, newest first. One that began
+    /// earlier keeps its start and length.
     pub fn whole_outages(
         &self,
         window: Span,
@@ -781,7 +782,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         outages
     }
 
-    /// Like [`HistoryWindow::outages`], but returns up to `limit` of the outages that `is_listed` accepts.
+    /// Returns up to `limit` outages within `window` that `is_listed` accepts, newest first. Only
+    /// targets that are in `selection` and accepted by `is_shown` are included.
     pub fn newest_outages(
         &self,
         limit: usize,

@@ -16,7 +16,7 @@
 //! The agent writes a `clock` record, which gives `base`, at the start of each run and after each
 //! clock step. Every keepalive (`beat`) gives `booted`. A single keepalive therefore dates all
 //! records of the same boot, including those from before the first connection. Both kinds of
-//! evidence are kept in one list of [`ClockSetting`]s, in record order.
+//! evidence are kept in one list of `ClockSetting`s, in record order.
 //!
 //! A boot during which the agent never connected has no keepalive. Its own clock is trusted if its
 //! records then fit between the neighbouring boots. Otherwise, their times are estimates: they get
@@ -25,7 +25,7 @@
 //! The manager's clock can be wrong too. When it is stepped, the boot times measured with it move
 //! as well, unless it had been right for all we know. The `manager_step` module decides that.
 //!
-//! Offsets and steps of up to [`MAX_CLOCK_SKEW_MS`] are ignored.
+//! Offsets and steps of up to `MAX_CLOCK_SKEW_MS` are ignored.
 
 mod manager_step;
 
