@@ -46,7 +46,7 @@ pub(crate) const PROGRAM: Program = Program {
 
 words! {
     /// What the server does with a connection.
-    pub enum Mode {
+    enum Mode {
         Echo = "echo",
         Banner = "banner",
         Silent = "silent",

@@ -7,7 +7,7 @@
 //! has touched. The steps that follow the first attempt are therefore separate functions that are
 //! never inlined.
 
-pub mod cert_default;
+pub(crate) mod cert_default;
 pub(crate) mod interactive;
 pub(crate) mod legacy_tls;
 pub(crate) mod open_connection;
