@@ -1,5 +1,6 @@
 #!/bin/sh
 # Upgrades the running services of release 0.12.0 in the way that /opt/test/method names.
+# shellcheck source=tests/suites/install/common.sh
 . /opt/test/common.sh
 set_up_home
 method=$(cat /opt/test/method)
