@@ -22,7 +22,7 @@ const MEASURE: &str = "--measure-http";
 const HOST: &str = "www.example.org";
 const ADDRESS: &str = "203.0.113.1";
 /// The reference for each scheme.
-const SCHEMES: [(&str, f64); 2] = [("http", 0.17), ("https", 0.45)];
+const SCHEMES: [(&str, f64); 2] = [("http", 0.17), ("https", 0.33)];
 
 pub fn http(dir: &Dir, table: &mut Table) {
     for (program, option) in [(BLACKBOX, "--version"), ("nginx", "-v"), ("openssl", "version")] {
