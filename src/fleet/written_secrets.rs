@@ -33,9 +33,12 @@ impl<'f> WrittenSecrets<'f> {
     fn add(&mut self, section: Section, name: &Name, mut values: Vec<Written<'f>>) {
         values.retain(|value| value.secrecy_in_file() > Secrecy::None);
         for value in &mut values {
-            // A query doesn't become a new secret when the path in front of it changes.
+            // A query doesn't become a new secret when a plain path in front of it changes.
             if let Written::Path(path) = value {
-                *path = &path[path.find(['?', ';']).unwrap_or(0)..];
+                let (front, query) = path.split_at(path.find(['?', ';']).unwrap_or(0));
+                if Written::Path(front).secrecy_in_file() == Secrecy::None {
+                    *path = query;
+                }
             }
         }
         self.0.extend(values.into_iter().map(|it| (Selector::new(section, name.as_str()), it)));

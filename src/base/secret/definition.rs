@@ -5,7 +5,7 @@
 //! |---|---|
 //! | a login, or a header with a name such as `Authorization` or `X-Api-Key` | credential |
 //! | a variable's value, a body, any other header except a [plain](is_plain_header) one, or a parameter with a name such as `token` | secret |
-//! | any other long query value, or the arguments in a hand-written `send` step | likely |
+//! | any other long query value, a part of the path that looks like a key, or the arguments in a hand-written `send` step | likely |
 //! | a short query value | possible |
 //!
 //! Values and their words are redacted, while keys, names and commands stay readable.
@@ -24,6 +24,11 @@ const SECRET_PARAMETERS: [&str; 7] = ["jsessionid", "jwt", "pass", "pw", "pwd", 
 const PLAIN_PARAMETERS: [&str; 4] = ["author", "authors", "keyword", "keywords"];
 /// Minimum length of a query value that is taken for a key, whatever its name.
 const KEY_BYTES_MIN: usize = 8;
+/// Minimum length of a run of letters and digits that is taken for a key in a path, where long words
+/// and numbers are common.
+const PATH_KEY_BYTES_MIN: usize = 16;
+/// The lengths of the groups of digits in a UUID.
+const UUID_GROUPS: [usize; 5] = [8, 4, 4, 4, 12];
 /// The words that introduce the token in an `Authorization` header.
 const AUTH_SCHEMES: [&str; 3] = ["basic", "bearer", "token"];
 /// Maximum length of an upper-case word that is taken for a protocol's command, such as `STARTTLS`.
@@ -77,7 +82,8 @@ impl RequestPart<'_> {
             RequestPart::Path(path) => {
                 let (_, query) = path.split_once('?').unwrap_or_default();
                 let parameters = query.split('&').chain(secret_path_parameters(path));
-                parameters.map(parameter_secrecy).max().unwrap_or_default()
+                let keys = path_keys(path).map(|_| Secrecy::Likely);
+                parameters.map(parameter_secrecy).chain(keys).max().unwrap_or_default()
             }
             RequestPart::Send(bytes) if hide_sent(bytes) == bytes => Secrecy::None,
             RequestPart::Send(bytes) => {
@@ -107,6 +113,7 @@ impl RequestPart<'_> {
             RequestPart::Path(path) => {
                 add_form_values(redactor, path.split_once('?').unwrap_or_default().1);
                 secret_path_parameters(path).for_each(|it| add_form_values(redactor, it));
+                path_keys(path).for_each(|key| redactor.add(key));
             }
             RequestPart::Send(bytes) => add_sent(redactor, &String::from_utf8_lossy(bytes)),
         }
@@ -138,6 +145,22 @@ pub fn is_plain_header(name: &str) -> bool {
 pub(super) fn secret_path_parameters(path: &str) -> impl Iterator<Item = &str> {
     let parameters = path.split(';').skip(1).filter_map(|rest| rest.split(['/', '?', '&']).next());
     parameters.filter(|parameter| parameter_secrecy(parameter) == Secrecy::Secret)
+}
+
+/// Returns the segments of `path` that look like a key, as in the URL of a webhook.
+pub(super) fn path_keys(path: &str) -> impl Iterator<Item = &str> {
+    let segments = path.split(['?', ';']).next().unwrap_or_default().split('/');
+    segments.filter(|segment| looks_like_key(segment) && !FreeText(segment).has_variables())
+}
+
+fn looks_like_key(segment: &str) -> bool {
+    let is_random = |word: &str| {
+        word.len() >= PATH_KEY_BYTES_MIN
+            && word.contains(char::is_numeric)
+            && word.contains(char::is_alphabetic)
+    };
+    segment.split(|c: char| !c.is_ascii_alphanumeric()).any(is_random)
+        || segment.split('-').map(str::len).eq(UUID_GROUPS)
 }
 
 /// Returns whether a parameter in `path` or its query has the name of a secret.
@@ -334,6 +357,11 @@ mod tests {
             (Path("/?a=1234567&1234567"), Secrecy::Possible),
             (Path("/?a=12345678"), Secrecy::Likely),
             (Path("/?a=b&1234567="), Secrecy::Likely),
+            (Path("/hook/f3A9c1D07be24Xq8Lm"), Secrecy::Likely),
+            (Path("/bot1234567:AAHdqTcvCH1vGWJxfSeofSAs0K5PALDsaw/getMe"), Secrecy::Likely),
+            (Path("/ping/5bf66975-d4c7-4bf5-bcc8-b8d8a82ea278?a=b"), Secrecy::Likely),
+            (Path("/blog/2026/ten-years-of-ipv6-in-our-network.html"), Secrecy::None),
+            (Path("/wiki/Datenschutzerklaerung/order/12345678901234567"), Secrecy::None),
             (Send(b"AUTH k3y7"), Secrecy::Likely),
             (Send(b"GET /?format=json HTTP/1.0\r\n\r\n"), Secrecy::Possible),
             (Send(b"GET / HTTP/1.0\r\nX-Api-Key: k3y7\r\n\r\n"), Secrecy::Likely),
@@ -363,6 +391,7 @@ mod tests {
             (Body("<login id='t0ken'>k3y7</login>"), "login t0ken k3y7", "login *** ***"),
             (Body("anna\nk3y7"), "bad k3y7", "bad ***"),
             (Path("/health?token=k3y7&t0ken"), "/health?token=k3y7&t0ken", "/health?token=***&***"),
+            (Path("/hook/f3A9c1D07be24Xq8Lm"), "no /hook/f3A9c1D07be24Xq8Lm", "no /hook/***"),
             (Send(b"AUTH anna k3y7\r\nPING\r\n"), "AUTH k3y7, PING", "AUTH ***, PING"),
             (Send(b"\x10\xff\x04k3y7\x00"), "bad k3y7", "bad ***"),
             (Send(request), "HTTP/1.1 shop/page k3y7 t0ken", "HTTP/1.1 shop/page *** ***"),

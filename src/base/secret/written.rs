@@ -5,7 +5,7 @@
 //! variable is none, but other text beside it is a possible secret.
 
 use super::definition::{
-    Secrecy, hide_sent, literal_secrecy, parameter_secrecy, secret_path_parameters,
+    Secrecy, hide_sent, literal_secrecy, parameter_secrecy, path_keys, secret_path_parameters,
 };
 use super::template::{Part, describe_variables, has_variables, parse_parts};
 use super::{FreeText, HIDDEN, RequestPart, split_login};
@@ -81,7 +81,7 @@ impl<'a> Written<'a> {
     pub fn shown(self) -> String {
         match self {
             Written::Send(bytes) => String::from_utf8_lossy(&hide_sent(bytes)).into_owned(),
-            Written::Path(path) => hide_query_values(path),
+            Written::Path(path) => hide_in_path(path),
             Written::Export(url) if self.secrecy_in_file() == Secrecy::None => url.to_string(),
             Written::Url(url) | Written::Export(url) | Written::Webhook(url) => {
                 Url::split(url).shown()
@@ -140,8 +140,11 @@ fn may_be_token(user: &str) -> bool {
     user.len() >= TOKEN_BYTES_MIN && !is_address
 }
 
-fn hide_query_values(path: &str) -> String {
+fn hide_in_path(path: &str) -> String {
     let mut hidden = path.to_string();
+    for key in path_keys(path) {
+        hidden = hidden.replacen(key, HIDDEN, 1);
+    }
     for parameter in secret_path_parameters(path) {
         let (name, _) = parameter.split_once('=').unwrap_or_default();
         hidden = hidden.replacen(&format!(";{parameter}"), &format!(";{name}={HIDDEN}"), 1);
@@ -243,6 +246,8 @@ mod tests {
             (Body(r#"{"pw": "${env:A}"}"#), Secrecy::None, r#"{"pw": "${env:A}"}"#),
             (Body("${A}"), Secrecy::Secret, "***"),
             (Path("/a?"), Secrecy::None, "/a?"),
+            (Path("/a/f3A9c1D07be24Xq8Lm/b?c=d"), Secrecy::Likely, "/a/***/b?c=***"),
+            (Path("/a/${env:CUSTOMER2027HOOKKEY}"), Secrecy::None, "/a/${env:CUSTOMER2027HOOKKEY}"),
             (Path("/?token=${env:A}&b=c"), Secrecy::Possible, "/?token=${env:A}&b=***"),
             (Path("/?token=${env:A}k3y${env:B}"), Secrecy::Possible, "/?token=***"),
             (Path("/?a=${env:A}&apiKey=k3y"), Secrecy::Secret, "/?a=${env:A}&apiKey=***"),
