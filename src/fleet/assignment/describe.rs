@@ -82,7 +82,7 @@ impl Fleet {
         summarise(targets.map(|target| (&target.name, roster.explain(target, placements))))
     }
 
-    /// Returns lines about the agents in groups that an edit of `before` leaves out. The edit must
+    /// Returns lines about the agents that an edit of `before` leaves out. The edit must
     /// not have removed or reordered any targets.
     pub(crate) fn exclusions_since(&self, before: &Fleet, placements: &Placements) -> Vec<String> {
         let roster = Roster::of(self);
@@ -122,7 +122,11 @@ impl Fleet {
         let misspelt =
             if self.groups.is_empty() { BTreeMap::new() } else { self.misspelt_groups() };
         let mut warnings = Vec::new();
-        for target in targets.iter().filter(|target| target.probers().is_none()) {
+        for target in targets {
+            if target.probers().is_some() {
+                warnings.extend(roster.withheld_warning(target, None, sighting));
+                continue;
+            }
             let placement = placements.of(target);
             let typo = target.group.as_ref().and_then(|group| misspelt.get(group));
             let is_unplaced = !placement.is_some_and(Placement::is_held);
@@ -200,11 +204,20 @@ impl Roster<'_> {
         (!names.is_empty()).then(|| format_list(&names, NAMED_MAX))
     }
 
-    /// Returns the agents that don't get `target` because they are in a group. Once one of its
-    /// agents has found the address, those at other places don't count.
+    /// Returns the agents that don't get `target` because they are in a group, or because it is a
+    /// local device with credentials. Once one of its agents has found the address, those at other
+    /// places don't count.
     fn left_out(&self, target: &FleetTarget, placement: Option<&Placement>) -> Vec<Name> {
-        if target.probers().is_some() {
+        if target.agents.is_some() || target.derived.group_agents.is_some() {
             return Vec::new();
+        }
+        if target.needs_named_agents() {
+            let may_be_remote = target.has_credentials()
+                && target.address.host.is_local()
+                && !target.is_on_loopback();
+            let agents = self.candidates.iter().map(|candidate| candidate.agent);
+            let remote = agents.filter(|agent| may_be_remote && !agent.is_built_in());
+            return remote.map(|agent| agent.name.clone()).collect();
         }
         let found = placement.filter(|&placement| {
             let mut rules = self.rules(target, Some(placement));
@@ -224,6 +237,8 @@ impl Roster<'_> {
     fn exclusion(&self, target: &FleetTarget, left_out: Vec<Name>) -> Option<Explanation> {
         let reason = if left_out.is_empty() {
             return None;
+        } else if target.has_credentials() {
+            "it has credentials, so it is kept from the agents that it doesn't name"
         } else if target.exchange.secrecy() >= Secrecy::Likely {
             "it may contain a secret, so it is kept from the agents in groups"
         } else if self.is_of_customer(target) {
@@ -239,9 +254,8 @@ impl Roster<'_> {
     fn explain(&self, target: &FleetTarget, placements: &Placements) -> Explanation {
         let placement = placements.of(target);
         let mut reasons = Vec::from_iter(fixed_reason(target));
-        let mut left_out = Vec::new();
+        let left_out = self.left_out(target, placement);
         if reasons.is_empty() {
-            left_out = self.left_out(target, placement);
             let has_choice = self.candidates.len() > left_out.len() + 1;
             if has_choice || placement.is_some_and(|it| it.stage == Stage::Home) {
                 reasons.extend(placement.and_then(|placement| placement.describe(target)));

@@ -117,7 +117,8 @@ impl Scout<'_> {
 
 impl Placements {
     /// Returns the placements that follow from the agents' latest results. `sighting` looks up an
-    /// agent (the second argument) and a target. Addresses that have left the fleet are dropped.
+    /// agent (the second argument) and a target. Addresses that have left the fleet are dropped,
+    /// unless they were [set aside](Self::set_aside).
     pub fn learn(
         &self,
         fleet: &Fleet,
@@ -143,10 +144,14 @@ impl Placements {
             lans: self.lans.clone(),
             anchored_elsewhere: self.anchored_elsewhere.clone(),
         };
+        let mut absent = self.by_address.clone();
+        absent.retain(|_, placement| placement.is_set_aside);
         for at_address in keyed.chunk_by_mut(|a, b| a.0 == b.0) {
             let address = std::mem::take(&mut at_address[0].0);
+            absent.remove(&address);
             let targets: Vec<&FleetTarget> = at_address.iter().map(|(_, target)| *target).collect();
             let mut placement = self.of(targets[0]).unwrap_or(&UNTRIED).clone();
+            placement.is_set_aside = false;
             placement.forget_absent(fleet, |agent| sighting(targets[0], agent).is_revoked);
             let mut scouts = roster.scouts(&targets, &placement, sighting);
             if !self.anchored_elsewhere.contains(&address) {
@@ -166,8 +171,17 @@ impl Placements {
                 learned.push(address, placement);
             }
         }
+        learned.by_address.extend(absent);
         memory::release(keyed);
         learned
+    }
+
+    /// Keeps the places of all addresses while another fleet file is loaded, so that a device that is
+    /// off when its file returns isn't replaced by its twin.
+    pub fn set_aside(&mut self) {
+        for placement in self.by_address.values_mut() {
+            Arc::make_mut(placement).is_set_aside = true;
+        }
     }
 
     /// Keeps the loopback addresses that are failing in `current` from the agents that are new in

@@ -50,11 +50,13 @@ pub struct Placement {
     pub(super) public_for: Vec<Name>,
     /// Whether the manager's LAN holds the address although it has never answered there.
     pub(super) is_unconfirmed: bool,
+    /// Whether the address is in another fleet file than the current one.
+    pub(super) is_set_aside: bool,
 }
 
 object_fields!(Placement: holders or Vec::<Name>::new(), rivals or Vec::<Name>::new(),
     private_for or Vec::<Name>::new(), public_for or Vec::<Name>::new(),
-    is_unconfirmed or false; stage);
+    is_unconfirmed or false, is_set_aside or false; stage);
 
 /// The placement of an address about which nothing is known yet.
 pub(super) static UNTRIED: LazyLock<Placement> = LazyLock::new(Placement::default);

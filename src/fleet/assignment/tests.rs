@@ -161,6 +161,7 @@ fn the_first_rule_that_applies_decides() {
         (http(r#""path": "/?format=json&view=1234567""#), ALL),
         (http(r#""path": "/?format=json&appid=12345678""#), ungrouped),
         (http(r#""path": "/?12345678""#), ungrouped),
+        (http(r#""path": "/hook/f3A9c1D07be24Xq8Lm""#), ungrouped),
         (r#""script": [{"send": "AUTH k3y7\r\n"}]"#.to_string(), ungrouped),
         (r#""script": [{"send": "PING\r\n"}]"#.to_string(), ALL),
         (r#""script": [{"send": "GET /?format=json HTTP/1.0\r\n\r\n"}]"#.to_string(), ALL),
@@ -698,6 +699,44 @@ fn a_failing_check_that_its_secret_keeps_from_an_agent_is_warned_about() {
             let warnings = play.warnings();
             assert_eq!(warnings.contains("groups (shop)"), is_warned, "{address} {outcomes}");
         }
+    }
+}
+
+#[test]
+fn a_login_that_keeps_a_local_device_from_its_site_comes_with_the_remedy() {
+    for (address, is_local) in
+        [("192.168.1.16:80", true), ("nas.lan:80", true), ("203.0.113.1:80", false)]
+    {
+        let mut play = Play::new(&nas_at(address, r#""script": {"preset": "http", "user": "me"}"#));
+        let reason = play.fleet.describe_probers(&play.fleet.targets[0], &play.placements);
+        assert_eq!(reason.contains("set nas agents=AGENT"), is_local, "{reason}");
+        assert_eq!(reason.matches("credentials").count(), 1, "{reason}");
+        for (outcomes, is_failing) in [(".....", false), ("....x", true), ("....+", false)] {
+            play.see(outcomes);
+            let is_warned = play.warnings().contains("set nas agents=AGENT");
+            assert_eq!(is_warned, is_local && is_failing, "{address} {outcomes}");
+        }
+    }
+}
+
+#[test]
+fn a_place_outlasts_a_switch_to_another_file_but_not_the_targets_removal() {
+    for (is_switch, expected) in [(true, "cabin porch"), (false, "shop")] {
+        let mut play = Play::new(NAS);
+        assert_eq!(play.see("x+x.x"), "cabin porch");
+        if is_switch {
+            play.placements.set_aside();
+        }
+        play.edit(r#""www 203.0.113.1:80""#);
+        play.see("ppppp");
+        play.edit(NAS);
+        // The device is off, and its twin at a customer's site would answer.
+        play.see("xxx.x");
+        assert_eq!(play.see("xxx+x"), expected);
+
+        play.edit(r#""www 203.0.113.1:80""#);
+        play.see("ppppp");
+        assert!(play.placements.by_address.is_empty());
     }
 }
 

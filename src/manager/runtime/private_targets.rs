@@ -55,6 +55,10 @@ impl Core {
         let mut places = lock(&self.places);
         let sighting =
             |target: &FleetTarget, agent: &Name| self.board().sighting(target, agent, None);
+        if fleet.is_other_file {
+            places.placements.set_aside();
+            places.is_unsaved = true;
+        }
         places.placements.hold_back_newcomers(&current, fleet, &sighting);
         places.is_unsaved |= places.placements.keep_found(&current, fleet, &sighting);
         places.is_unsaved |= places.placements.adopt(fleet);
