@@ -16,7 +16,7 @@ use super::unknown_keys::report_unknown_key;
 use super::{duration_in_range, integer_in_range, synonyms};
 use crate::base::json::{self, Field, Kind, Value, quote};
 use crate::base::secret::{Template, Written};
-use crate::base::units::{format_duration, parse_duration, parse_seconds};
+use crate::base::units::{format_duration, parse_human_duration, parse_seconds};
 use crate::model::Name;
 use crate::model::alert::{ServerUrl, UrlTemplate};
 
@@ -431,7 +431,8 @@ fn read_duration(
     if scalar(cx.value) == "0" {
         return cx.or_report(duration_in_range(Duration::ZERO, range));
     }
-    cx.string("a duration such as \"10s\"", |text| duration_in_range(parse_duration(text)?, range))
+    let read = |text: &str| duration_in_range(parse_human_duration(text)?, range);
+    cx.string("a duration such as \"10s\"", read)
 }
 
 /// Returns the `duration` that this number stands for, or reports that it isn't in `range`.

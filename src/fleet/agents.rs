@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::settings::{outage_after_key, urgent_key};
 use super::{Fleet, FleetTarget};
+use crate::base::json::quote;
 use crate::base::units::{Cidr, HostPort};
 use crate::config::NAMES_MAX;
 use crate::config::parse_context::{ParseContext, scalar};
@@ -123,6 +124,15 @@ impl FleetAgent {
     }
 }
 
+fn read_address(cx: &mut ParseContext<'_, '_>) -> Option<HostPort> {
+    cx.string("HOST:PORT in quotes", |text| {
+        if !text.contains(':') {
+            return Err("expected HOST:PORT, with the port that the agent listens on".to_string());
+        }
+        text.parse()
+    })
+}
+
 impl Entry for FleetAgent {
     const EXAMPLE: Option<&str> = Some(r#"{ "name": "NAME", "dials_in": true }"#);
 
@@ -137,7 +147,7 @@ impl Entry for FleetAgent {
             Contact::DialsIn | Contact::BuiltIn => None,
         };
         keys.describe("the address that the manager connects to");
-        keys.text::<HostPort>("address", &mut address, "HOST:PORT in quotes");
+        keys.key("address", &mut address, read_address, |address| quote(&address.to_string()));
         let mut dials_in = (self.contact == Contact::DialsIn).then_some(true);
         keys.describe("whether the agent connects to the manager; replaces `address`");
         keys.flag("dials_in", &mut dials_in);

@@ -154,7 +154,7 @@ mod tests {
         for (keys, expected) in [
             (r#""heartbeat":"4s""#, "targets[0].heartbeat: expected 5s to 366d"),
             (r#""heartbeat":"86400""#, "targets[0].heartbeat: expected a duration"),
-            (r#""address":"heartbeat:1w""#, "targets[0].address: expected heartbeat:PERIOD"),
+            (r#""address":"heartbeat:1y""#, "targets[0].address: expected heartbeat:PERIOD"),
             (r#""address":"heartbeat:367d""#, "targets[0].address: expected heartbeat:PERIOD"),
             (r#""heartbeat":"1d","address":"h:1""#, "targets[0]: unknown key \"address\""),
             (r#""heartbeat":"1d","down_after":2"#, "targets[0]: unknown key \"down_after\""),

@@ -138,6 +138,10 @@ impl MethodKeys {
 
 /// Reads a program and its arguments. A single string is refused, because no shell would split it.
 fn read_command(cx: &mut ParseContext<'_, '_>) -> Option<Vec<String>> {
+    if cx.value.str().is_some() {
+        cx.problem("expected a list such as [\"PROGRAM\", \"ARGUMENT\"]");
+        return None;
+    }
     cx.list(RUN_ARGS_MAX, |word| word.string("text in quotes", |text| Ok(text.to_string())))
 }
 

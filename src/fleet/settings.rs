@@ -56,7 +56,7 @@ impl Settings {
         keys.describe("the latency above which a response is slow");
         keys.duration("slow", &mut self.slow, SLOW);
         keys.describe("packet loss that makes a target slow: a percentage of connections");
-        keys.number("loss", &mut self.loss, 1..=100);
+        keys.key_or_empty("loss", &mut self.loss, read_percentage, u32::to_string);
         keys.describe("consecutive failures before a target is down");
         keys.number("down_after", &mut self.down_after, RESULTS);
         keys.describe("consecutive successes before it is up again");
@@ -226,6 +226,11 @@ fn read_down_when(cx: &mut ParseContext<'_, '_>) -> Option<DownWhen> {
         }
     };
     cx.or_report(quorum.ok_or("expected \"all\", \"majority\", \"any\" or a number of agents"))
+}
+
+fn read_percentage(cx: &mut ParseContext<'_, '_>) -> Option<u32> {
+    let number = scalar(cx.value).trim_end_matches(['%', ' ']).parse().ok();
+    cx.or_report(integer_in_range(number, 1..=100))
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use super::{CheckKind, DnsCheck, Heartbeat};
 use crate::base::json::text_fields;
 use crate::base::text::QUOTES;
 use crate::base::units::{
-    Host, HostPort, format_duration, parse_duration, refuse_variable_in_host,
+    Host, HostPort, format_duration, parse_human_duration, refuse_variable_in_host,
 };
 
 /// The placeholder port of a ping target. ICMP has no ports, but the format doesn't allow records
@@ -75,7 +75,7 @@ impl TargetAddress {
             let kind = CheckKind::Cron(Arc::new(CronHeartbeat::new(period.parse()?)));
             return Ok(TargetAddress { endpoint: Heartbeat::endpoint(), kind });
         }
-        let period = parse_duration(period).ok().filter(|period| PERIOD.contains(period));
+        let period = parse_human_duration(period).ok().filter(|period| PERIOD.contains(period));
         let kind = CheckKind::Heartbeat(Heartbeat::new(period.ok_or(HEARTBEAT_EXPECTED)?));
         Ok(TargetAddress { endpoint: Heartbeat::endpoint(), kind })
     }

@@ -30,6 +30,7 @@ impl FromStr for Goal {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Goal, String> {
+        let text = text.trim_end_matches(['%', ' ']);
         let (whole, decimals) = text.split_once('.').unwrap_or((text, ""));
         let decimals = decimals.trim_end_matches('0');
         if !whole.bytes().chain(decimals.bytes()).all(|byte| byte.is_ascii_digit()) {

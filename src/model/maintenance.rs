@@ -15,7 +15,10 @@ const DAY_MS: u64 = 86_400_000;
 const WEEK_MS: u64 = 7 * DAY_MS;
 const MINUTE_MS: u64 = 60_000;
 /// The names of the weekdays, starting with Monday.
-const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
+const DAYS: [&str; 7] =
+    ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
+/// Length of the short name of a weekday.
+const SHORT_DAY_LEN: usize = 3;
 /// The start of the first Monday after the Unix epoch. The epoch itself was on a Thursday.
 const MONDAY_MS: u64 = 4 * DAY_MS;
 
@@ -251,7 +254,9 @@ impl Weekly {
 }
 
 fn day_index(name: &str) -> Option<usize> {
-    DAYS.iter().position(|day| day.eq_ignore_ascii_case(name))
+    DAYS.iter().position(|day| {
+        day.eq_ignore_ascii_case(name) || day[..SHORT_DAY_LEN].eq_ignore_ascii_case(name)
+    })
 }
 
 /// Parses a list such as `Mon-Wed,Sat` into a bit mask. A range may wrap around the end of the
@@ -302,8 +307,8 @@ impl FromStr for Weekly {
 
 impl fmt::Display for Weekly {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let days = (0..7).filter(|day| self.days >> day & 1 == 1).map(|day| DAYS[day]);
-        let days: Vec<&str> = days.collect();
+        let days = (0..7).filter(|day| self.days >> day & 1 == 1);
+        let days: Vec<&str> = days.map(|day| &DAYS[day][..SHORT_DAY_LEN]).collect();
         write!(f, "{} {}", days.join(","), self.times())
     }
 }

@@ -341,7 +341,7 @@ fn add_says_when_http_is_needed() {
     let list = "backup heartbeat:1d\nsync heartbeat:1d\n";
     let added = run_with(&mut site.reading_command(&["add", "-"]), list);
     added.code(0).stdout_has("2 added").stdout_has("a heartbeat needs --http");
-    run(&mut site.reading_command(&["add", "weekly=heartbeat:1w"]))
+    run(&mut site.reading_command(&["add", "yearly=heartbeat:1y"]))
         .code(1)
         .stderr_has("expected heartbeat:PERIOD with a period from 5s to 366d");
 

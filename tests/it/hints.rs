@@ -95,10 +95,12 @@ fn the_commands_that_make_way_for_an_edit_change_the_same_file() {
     remove("gw").code(0);
     remove("db-1").code(0).stdout_has("db-1, window:1 removed");
 
-    let valid = run(&mut manager(&site, &["validate", "my fleet.json"]));
-    let rehearse = valid.code(0).stdout.lines().last().unwrap().split(" shows ").next().unwrap();
+    let validate = || run(&mut manager(&site, &["validate", "my fleet.json"]));
+    assert!(!validate().code(0).stdout.contains("rehearse"), "there is nothing to rehearse yet");
     let mut served = Running::start(&mut manager(&site, &["serve", "--config", "my fleet.json"]));
     served.stderr.line("monitoring 1 target");
+    let valid = validate();
+    let rehearse = valid.code(0).stdout.lines().last().unwrap().split(" shows ").next().unwrap();
     run(&mut shell(&site, rehearse)).code(0);
 }
 

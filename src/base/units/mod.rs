@@ -158,7 +158,14 @@ fn split_number(text: &str) -> Option<(u64, &str)> {
 /// Parses a duration that may contain spaces and spelled-out units, such as `1 hour` or `90 min`,
 /// and weeks, as in `1w`.
 pub(crate) fn parse_human_duration(text: &str) -> Result<Duration, String> {
-    let mut short = text.replace(' ', "");
+    // A space between two numbers stays, so that `1 30m` is refused instead of read as `130m`.
+    let mut short = String::new();
+    for word in text.split_whitespace() {
+        if short.ends_with(char::is_numeric) && word.starts_with(char::is_numeric) {
+            short.push(' ');
+        }
+        short += word;
+    }
     for unit in ["week", "day", "hour", "minute", "min", "second", "sec"] {
         short = short.replace(&format!("{unit}s"), unit).replace(unit, &unit[..1]);
     }

@@ -24,16 +24,23 @@ const RECEIVER_STEMS: [&str; 11] = [
     "alert", "alarm", "notif", "receiver", "webhook", "mail", "smtp", "ntfy", "slack", "discord",
     "telegram",
 ];
+/// What people write as the `type` of a receiver when they mean its delivery method.
+const DELIVERY_TYPES: [&str; 7] = ["webhook", "email", "mail", "smtp", "command", "script", "exec"];
 const MUTING: &str = r#"to send no alerts, write "alerts": false"#;
 const QUERY: &str = r#"give the address as "dns://SERVER/NAME?type=TYPE""#;
 const WINDOW_STEMS: [&str; 3] = ["maint", "downtime", "window"];
+const SERVING: &str = "start the manager with --http HOST:PORT";
+const RUNNING: &str = r#"write "run": ["PROGRAM", "ARGUMENT"]"#;
 const QUIET: &str = r#"give a receiver "quiet": "HH:MM-HH:MM""#;
 
 /// Whole keys for which the most similar key would be bad advice, each after the mark of its entry.
 const WHOLE_KEYS: &[(&str, &[&str], &str)] = &[
     ("hosts", &["port", "ports"], r#"give each target its own "host" and "port""#),
     ("hosts", &TARGETS_GUESSES, r#"did you mean "targets"?"#),
+    ("hosts", &["metrics"], SERVING),
     ("webhook", &["url"], r#"did you mean "webhook"?"#),
+    ("group_wait", &["command"], RUNNING),
+    ("targets", &["groups"], r#"write "targets": ["group:NAME"]"#),
     ("key_file", &["key"], r#"did you mean "key_file"?"#),
     ("paused", &["alert"], MUTING),
     ("paused", &["disabled"], r#"did you mean "paused"?"#),
@@ -77,10 +84,7 @@ const FLEET: Table = &[
     (&["quiet"], QUIET),
 ];
 
-const LISTENING: Table = &[(
-    &["port_", "listen", "bind", "host_", "address", "enable"],
-    "start the manager with --http HOST:PORT",
-)];
+const LISTENING: Table = &[(&["port_", "listen", "bind", "host_", "address", "enable"], SERVING)];
 
 /// What both a probed target and `defaults` can set.
 const SETTINGS: Table = &[
@@ -190,9 +194,9 @@ const RECEIVER: Table = &[
         r#"write "smtp": "smtp://USER@HOST:PORT", with smtps:// for port 465"#,
     ),
     (&["email", "mail", "recipient"], r#"write it as "to", beside "smtp" and "from""#),
-    (&["url", "topic", "chat"], r#"put it into the URL in "webhook""#),
+    (&["url", "topic", "chat", "token", "user", "key_"], r#"put it into the URL in "webhook""#),
     (&["event", "when", "on_"], r#"list the events as "on""#),
-    (&["command", "exec", "script"], r#"write "run": ["PROGRAM", "ARGUMENT"]"#),
+    (&["command", "exec", "script"], RUNNING),
     (&["remind", "resend"], r#"write the time and its unit as "repeat""#),
 ];
 
@@ -323,6 +327,10 @@ pub(super) fn exact_remedy(key: &str, entry: Value<'_>, names: &[&str]) -> Optio
     }
     if matches!(key, "server" | "hostname") && is_dns(entry) {
         return Some(QUERY.to_string());
+    }
+    let names_method = |value| DELIVERY_TYPES.contains(&&*scalar(value));
+    if key == "type" && names.contains(&"group_wait") && entry.get(key).is_some_and(names_method) {
+        return Some("its other keys already say that; remove it".to_string());
     }
     let row = WHOLE_KEYS.iter().find(|(mark, keys, _)| names.contains(mark) && keys.contains(&key));
     row.map(|(.., remedy)| remedy.to_string())

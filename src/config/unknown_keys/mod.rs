@@ -1,7 +1,7 @@
 //! Says what to do about an unknown key: write a likely one, or look at the list of keys.
 //!
-//! Removing a key is never advised, because the file would then load without what its author wanted.
-//! Nor is a key that the entry would refuse.
+//! Removing a key that has a meaning is never advised, because the file would then load without what
+//! its author wanted. Nor is a key that the entry would refuse.
 
 mod guesses;
 pub mod receiver;

@@ -5,6 +5,13 @@ use crate::base::json::{Kind, Value};
 use crate::config::METHOD_KEYS;
 use crate::model::http::compact_json;
 
+/// The services that hand out tokens, from which the user has to build the URL.
+const SERVICE_URLS: [(&str, &str); 3] = [
+    ("telegram", "https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID"),
+    ("pushover", "https://api.pushover.net/1/messages.json?token=TOKEN&user=USER"),
+    ("pagerduty", "https://events.pagerduty.com/v2/enqueue?routing_key=KEY"),
+];
+
 /// Returns a valid receiver if this member of the top-level object has its alerts in another shape.
 pub fn remedy_in_fleet(key: &str, value: Value<'_>) -> Option<String> {
     // A number or a switch is a setting, as in `"alert_after": 3`.
@@ -20,9 +27,12 @@ pub fn remedy_in_target(key: &str, value: Value<'_>) -> Option<String> {
         return None;
     }
     let json = compact_json(value);
-    (json.contains("://") || json.contains('@')).then(|| {
-        format!("at the top of the file, write \"alerts\": [ {} ]", example_receiver(key, value))
-    })
+    if json.contains("://") || json.contains('@') {
+        let receiver = example_receiver(key, value);
+        return Some(format!("at the top of the file, write \"alerts\": [ {receiver} ]"));
+    }
+    (value.kind() == Kind::Array)
+        .then(|| "list this target in the receiver's \"targets\" instead".to_string())
 }
 
 fn is_receiver(value: Value<'_>) -> bool {
@@ -36,9 +46,12 @@ fn example_receiver(key: &str, written: Value<'_>) -> String {
     if json.contains('@') && !json.contains("\"http") {
         return r#"{ "name": "mail", "smtp": "smtp://USER@mail.example.org:587", "password": "PASSWORD", "from": "me@example.org", "to": ["me@example.org"] }"#.to_string();
     }
+    let mentions = |name: &str| key.contains(name) || json.contains(&format!("\"{name}\""));
+    if let Some((_, url)) = SERVICE_URLS.iter().find(|(name, _)| mentions(name)) {
+        return format!(r#"{{ "name": "phone", "webhook": "{url}" }}"#);
+    }
     // A service that people host themselves needs a `body`, because its URL doesn't give it away.
-    let mut services = ["ntfy", "slack", "discord"].into_iter();
-    let named = services.find(|name| key.contains(name) || json.contains(&format!("\"{name}\"")));
+    let named = ["ntfy", "slack", "discord"].into_iter().find(|name| mentions(name));
     let body = named.map(|name| format!(r#", "body": "{name}""#)).unwrap_or_default();
     format!(r#"{{ "name": "phone", "webhook": "https://example.org/YOUR-URL"{body} }}"#)
 }

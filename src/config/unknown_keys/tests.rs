@@ -16,6 +16,7 @@ fn an_unknown_key_gets_one_remedy_that_fits_on_a_line() {
     const PORT: &str = r#"[{"address": "dns:53", @}]"#;
     const DNS: &str = r#"[{"address": "dns://h/a", @}]"#;
     const RECEIVER: &str = r#"{"alerts": [{"name": "a", "run": ["/n"], @}]}"#;
+    const HOOK: &str = r#"{"alerts": [{"name": "a", "webhook": "https://h/", @}]}"#;
     for (file, member, expected) in [
         (WEB, r#""keyword": "hunter2""#, r#"did you mean "body"?"#),
         (WEB, r#""match": "a""#, r#""body"?"#),
@@ -46,6 +47,14 @@ fn an_unknown_key_gets_one_remedy_that_fits_on_a_line() {
         (r#"[{"heartbeat": "1d", @}]"#, r#""timeout": 5"#, r#""grace""#),
         ("{@}", r#""down_after": 5"#, r#"in "defaults""#),
         ("{@}", r#""version": 1"#, "docs/reference/fleet.md"),
+        ("{@}", r#""metrics": true"#, "--http"),
+        (RECEIVER, r#""command": "a""#, r#""run": ["#),
+        (HOOK, r#""user": "a""#, r#"URL in "webhook""#),
+        (HOOK, r#""token": "hunter2""#, r#"URL in "webhook""#),
+        (HOOK, r#""type": "webhook""#, "keys already say"),
+        (HOOK, r#""type": "slack""#, r#"as "body""#),
+        (RECEIVER, r#""type": "command""#, "keys already say"),
+        (RECEIVER, r#""groups": ["a"]"#, "group:NAME"),
         (RECEIVER, r#""colour": 1"#, "docs/reference/alerts.md"),
         (r#"{"agents": [{"name": "a", "dials_in": true, @}]}"#, r#""os": 1"#, "reference/sites.md"),
     ] {
@@ -96,6 +105,10 @@ fn one_mistake_neither_hides_nor_invents_another() {
         (r#"["b h:0", {"ip": "h", "depends_on": ["b"]}]"#, 1, "[0]"),
         (r#"[{"ip": "h", "notify": "me@example.org"}]"#, 1, "smtp"),
         (r#"{"alert_after": 3}"#, 1, "down_after"),
+        (r#"[{"ip": "h", "alerts": ["mail"]}]"#, 2, r#"the receiver's "targets""#),
+        (r#"{"alerts": [{"name": "a", "run": "/n -v"}]}"#, 1, r#"["PROGRAM", "ARGUMENT"]"#),
+        (r#"[{"address": "www.example.org"}]"#, 1, "https://www.example.org"),
+        (r#"{"agents": [{"name": "a", "address": "10.0.0.2"}]}"#, 1, "that the agent listens on"),
         ("[{}, {}]", 2, "is missing"),
     ] {
         let errors = errors(text);

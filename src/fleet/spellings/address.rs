@@ -185,12 +185,16 @@ impl Qualifiers {
             // A forgotten port must not turn into a ping, which is up while the service is down.
             (None, None, None) => {
                 // An IPv6 address may end in what was meant as its port, so it makes a bad example.
-                let form = if ping.endpoint.host.is_ipv6() {
-                    "with an IPv6 address in brackets".to_string()
+                let host = &ping.endpoint.host;
+                Err(if host.is_ipv6() {
+                    format!(
+                        "expected HOST:PORT with an IPv6 address in brackets, or \"{ping}\", or a URL"
+                    )
                 } else {
-                    format!("such as \"{}\"", at_port(443))
-                };
-                Err(format!("expected HOST:PORT {form}, or \"{ping}\", or a URL"))
+                    format!(
+                        "expected \"{ping}\", \"{host}:PORT\", or a URL such as \"https://{host}\""
+                    )
+                })
             }
         }
     }

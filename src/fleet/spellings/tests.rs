@@ -56,7 +56,7 @@ fn what_is_ambiguous_or_unknown_is_refused_with_its_position_and_a_remedy() {
         (r#"[{"ip": "h", "ip": "i"}]"#, "given twice"),
         (r#"{"retries": 1, "defaults": {"retries": 1}}"#, "also at the top"),
         (r#"[{"address": "h:1", "port": 2}]"#, r#"port 1, but "port" is 2"#),
-        (r#"[{"address": "h"}]"#, r#"HOST:PORT such as "h:443", or "ping://h""#),
+        (r#"[{"address": "h"}]"#, r#""ping://h", "h:PORT", or a URL such as "https://h""#),
         (r#"[{"port": 1}]"#, r#""address" is missing"#),
         (r#"{"hosts": [{"ip": "h", "port": 0}]}"#, "1:32: hosts[0].port: expected"),
         (r#"[{"ip": "h", "port": "65536"}]"#, "from 1 to 65535"),
@@ -657,6 +657,34 @@ fn every_key_takes_each_spelling_of_its_type() {
         }
     }
     assert_eq!(faults, [""; 0]);
+}
+
+#[test]
+fn a_file_takes_the_units_and_names_that_people_write() {
+    const TARGET: &str = r#"[{"name": "a", "address": "h:1", @}]"#;
+    const WINDOW: &str = r#"{"maintenance": [{"targets": ["*"], @}]}"#;
+    for (file, written, canonical) in [
+        (TARGET, r#""interval": "15 min""#, r#""interval": "15m""#),
+        (TARGET, r#""interval": "1 hour""#, r#""interval": "1h""#),
+        (TARGET, r#""loss": "2%""#, r#""loss": 2"#),
+        (TARGET, r#""goal": "99.9 %""#, r#""goal": 99.9"#),
+        ("[{@}]", r#""address": "heartbeat:1w""#, r#""address": "heartbeat:7d""#),
+        ("[{@}]", r#""heartbeat": "2 weeks""#, r#""heartbeat": "14d""#),
+        (WINDOW, r#""weekly": "Sunday 02:00-04:00""#, r#""weekly": "Sun 02:00-04:00""#),
+        (WINDOW, r#""weekly": "monday-friday 22:00-06:00""#, r#""weekly": "Mon-Fri 22:00-06:00""#),
+    ] {
+        let [written, canonical] = [written, canonical].map(|it| parse(&file.replace('@', it)));
+        assert_eq!(written.targets, canonical.targets);
+        assert_eq!(written.maintenance, canonical.maintenance);
+    }
+    for member in [
+        r#""interval": "1 month""#,
+        r#""interval": "1 30m""#,
+        r#""retries": "2%""#,
+        r#""loss": "0.5%""#,
+    ] {
+        assert!(parse_fleet(TARGET.replace('@', member).as_bytes(), KeyRule::Waived).is_err());
+    }
 }
 
 #[test]

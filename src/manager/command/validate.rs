@@ -16,8 +16,8 @@ use crate::manager::command::control_client::{TOKEN_FILE, send_request};
 use crate::manager::command::list_file::List;
 use crate::manager::command::tokens;
 use crate::manager::fleet_file::{
-    KeyFiles, absolute_path, effective_key_rule, exposure_warning, find_problems, list_problems,
-    read_bytes,
+    KeyFiles, absolute_path, effective_key_rule, exposure_warning, find_problems, last_path,
+    list_problems, read_bytes,
 };
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::environment;
@@ -82,7 +82,9 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     for warning in warnings {
         out += &format!("warning: {warning}\n");
     }
-    if !fleet.alerts.is_empty() {
+    // A rehearsal needs the results and the file of a manager that has run.
+    let has_history = data_dir(args).is_ok_and(|data| last_path(&data).is_some());
+    if has_history && !fleet.alerts.is_empty() {
         let path = absolute_path(&path);
         let command = hint::command("tcpmon-manager rehearse", &[&path.to_string_lossy()]);
         out += &format!("{command} shows which alerts it would have sent\n");
