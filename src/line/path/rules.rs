@@ -1,8 +1,7 @@
 //! The rules that turn [facts](super::facts) into a verdict on the LAN or the line.
 //!
 //! To add a rule, name it in [`Rule`], give it a verdict, and add its condition to [`decide_line`]
-//! or [`weigh_far_ends`]. The tests then ask for an example, and for a row in
-//! `docs/inside/decisions.md`.
+//! or [`weigh_far_ends`]. The tests then ask for an example.
 
 use super::facts::{LanFacts, LineFacts, Reference, WIDESPREAD_MIN};
 use super::state::Awaited;

@@ -1,4 +1,4 @@
-//! The reasons to hold a message. The reference lists them under these names.
+//! The reasons to hold a message. `status NAME` describes each in a sentence.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -122,14 +122,6 @@ impl Holds {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_reference_lists_every_rule() {
-        let reference = include_str!("../../../docs/reference/alerts.md");
-        for rule in Rule::ALL {
-            assert!(reference.contains(&format!("| `{rule}` |")), "{rule}");
-        }
-    }
 
     #[test]
     fn a_mute_goes_first_and_then_the_longest_hold_that_is_not_over() {

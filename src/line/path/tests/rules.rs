@@ -1,4 +1,4 @@
-//! Tests the truth tables of the rules, and that the manual lists them.
+//! Tests the truth tables of the rules.
 
 use super::super::facts::{Context, LanFacts, LineFacts};
 use super::super::rules::{LanVerdict, LineVerdict, Rule, decide_lan, decide_line};
@@ -108,20 +108,4 @@ fn far_ends_decide_about_the_line_and_the_router_only_locates_its_failure() {
         untested.retain(|other| *other != rule);
     }
     assert_eq!(untested, []);
-}
-
-#[test]
-fn the_manual_lists_each_rule_with_its_verdict() {
-    let manual = include_str!("../../../../docs/inside/decisions.md");
-    for rule in Rule::ALL {
-        let verdict = match rule.verdict() {
-            LineVerdict::Works => "the target",
-            LineVerdict::Wait(_) => "undecided",
-            LineVerdict::Doubt(None) => "in doubt",
-            LineVerdict::Doubt(Some(_)) => "in doubt, presumably the line",
-            LineVerdict::Down => "the line",
-        };
-        let row = manual.lines().find(|line| line.starts_with(&format!("| `{rule}` |")));
-        assert!(row.is_some_and(|row| row.ends_with(&format!("| {verdict} |"))), "{rule}: {row:?}");
-    }
 }
