@@ -228,16 +228,33 @@ pub fn names_files(dir: &Path) {
 }
 
 /// Compares the table of metrics with what a manager answers to Prometheus.
+///
+/// The labels are written by hand, because a metric has no samples while its value is unknown. They
+/// must include every label that a sample has.
 pub fn metrics(text: &str) {
-    let families = text.lines().filter_map(|line| line.strip_prefix("# HELP ")?.split_once(' '));
-    table("metrics", |_| {
-        let row =
-            |(name, help): (&str, &str)| format!("| `{name}` | {} |", help.trim_end_matches('.'));
-        let head = ["| metric | what it tells |".to_string(), "|---|---|".into()];
-        head.into_iter()
-            .chain(families.filter(|(name, _)| name.starts_with("tcpmon_")).map(row))
-            .collect()
+    table("metrics", |old| {
+        let mut rows = vec!["| metric | type | meaning |".to_string(), "|---|---|---|".into()];
+        for family in text.split("# HELP ").filter(|family| family.starts_with("tcpmon_")) {
+            let mut lines = family.lines();
+            let (name, help) = lines.next().unwrap().split_once(' ').unwrap();
+            let (_, kind) = lines.next().unwrap().rsplit_once(' ').unwrap();
+            let start = format!("`{name}{{");
+            let cell = old.keys().find(|cell| cell.starts_with(&start)).cloned();
+            let cell = cell.unwrap_or_else(|| format!("`{name}`"));
+            let documented: Vec<&str> = cell.split(['{', ',', '}']).collect();
+            // Every histogram has `le`.
+            for label in lines.flat_map(label_names).filter(|label| *label != "le") {
+                assert!(documented.contains(&label), "{cell} lacks the label {label}");
+            }
+            rows.push(format!("| {cell} | {kind} | {} |", help.trim_end_matches('.')));
+        }
+        rows
     });
+}
+
+/// Iterates over the names of the labels in one line of metrics.
+fn label_names(sample: &str) -> impl Iterator<Item = &str> {
+    sample.split(['{', ',']).filter_map(|part| Some(part.split_once("=\"")?.0))
 }
 
 #[test]

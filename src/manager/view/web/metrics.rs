@@ -220,7 +220,7 @@ fn target_metrics(
         ("tcpmon_target_muted gauge Whether the target is muted.", flag(status.muted.is_some())),
         ("tcpmon_target_paused gauge Whether the target is paused.", flag(is_paused)),
         (
-            "tcpmon_target_cut_off gauge Whether all its agents are away or have lost their uplink.",
+            "tcpmon_target_cut_off gauge Whether all its agents have lost contact or their line.",
             flag(is_cut_off),
         ),
         (
@@ -301,7 +301,7 @@ fn agent_metrics(agent: &AgentStatus, skipped: Option<u64>) -> Vec<Metric<'stati
             "tcpmon_agent_alert_held gauge Whether the agent has a problem that is not worth an alert yet.",
             flag(agent.is_alert_held),
         ),
-        ("tcpmon_agent_uplink_down gauge Whether the agent's uplink is down.", uplink_down),
+        ("tcpmon_agent_uplink_down gauge Whether the agent's line is down.", uplink_down),
         ("tcpmon_agent_clock_offset_seconds gauge How far the agent's clock is ahead.", offset),
         ("tcpmon_agent_backlog_records gauge Records still to fetch.", count(to_fetch)),
         ("tcpmon_agent_skipped_probes counter Probes skipped.", skipped),
