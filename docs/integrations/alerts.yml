@@ -1,6 +1,6 @@
 # Alert rules for Prometheus. The manager decides which targets and sites have a problem, and how urgent that is, and
-# exports this as tcpmon_problem. It can also send alerts itself (docs/guide.md). Use only one of the two, or you get
-# each alert twice.
+# exports this as tcpmon_problem. It can also send alerts itself (docs/guide/alerts.md). Use only one of the two, or
+# you get each alert twice.
 #
 # Each `for` of those alerts takes the place of a receiver's group_wait. An alert keeps firing while it is muted or the
 # manager does not answer, because its end would read as a recovery. It keeps its labels if its target is renamed or

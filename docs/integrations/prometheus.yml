@@ -14,7 +14,7 @@ scrape_configs:
   - job_name: tcpmon-manager
     metrics_path: /metrics/short
     static_configs:
-      - targets: ["127.0.0.1:8080"]
+      - targets: ["127.0.0.1:65430"]
 
   # A standard blackbox_exporter job, pointed at the agent's port.
   - job_name: tcp

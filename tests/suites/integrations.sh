@@ -64,7 +64,7 @@ if has promtool prometheus; then
         said=$(promtool check metrics <"$dir/page" 2>&1) || said="$said (exit code $?)"
         check_equal "promtool has no complaints about $page" "$said" ""
     done
-    sed -e "s/127.0.0.1:8080/127.0.0.1:$http/; s/127.0.0.1:9115/127.0.0.1:$probe/; s/127.0.0.1:65433/127.0.0.1:$up/" \
+    sed -e "s/127.0.0.1:65430/127.0.0.1:$http/; s/127.0.0.1:9115/127.0.0.1:$probe/; s/127.0.0.1:65433/127.0.0.1:$up/" \
         -e "s/: 15s/: 1s/" "$docs/prometheus.yml" >"$dir/prometheus.yml"
     cp "$docs/alerts.yml" "$dir/"
     check "promtool accepts the example configuration" promtool check config "$dir/prometheus.yml"

@@ -222,12 +222,14 @@ def check_refused(words, alert, pattern):
 
 
 def test_logins_and_tls():
-    with open("docs/guide/operation.md", encoding="utf-8") as guide:
-        settings = re.search(r"^tcpmon-manager set alert:ops (.*)", guide.read(), re.M)[1]
+    with open("docs/guide/alerts.md", encoding="utf-8") as guide:
+        settings = re.search(r"^sudo tcpmon-manager set alert:mail (.*)", guide.read(), re.M)[1]
     example = dict(setting.split("=", 1) for setting in settings.split())
+    # The guide has a placeholder here.
+    del example["password"]
     write("mail.password", PASSWORD + "\n", 0o600)
     login = {"password_file": "mail.password"}
-    check_delivered("the guide's receiver uses implicit TLS and a login", {**example, "name": "ops", "to": [example["to"]]}, "ESMTPSA")
+    check_delivered("the guide's receiver uses implicit TLS and a login", {**example, **login, "name": "ops", "to": [example["to"]]}, "ESMTPSA")
     check_delivered("STARTTLS with a login", receiver(SUBMISSION, **login), "ESMTPSA")
     check_delivered("AUTH LOGIN", receiver(f"{SUBMISSION}:{LOGIN_ONLY_PORT}", password="${SECRET}"), "ESMTPSA", SECRET=PASSWORD)
     check_delivered("a password in the URL", receiver("smtps://${USER}:${SECRET}@mail.example.org"), "ESMTPSA", USER=USER, SECRET=PASSWORD)

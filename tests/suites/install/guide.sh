@@ -13,6 +13,10 @@ check "a real alert links to the target's page" prints "<title>nas" opens "$(lin
 
 follow_guide() { commands "$@" | follow; }
 check "the guide's commands work" follow_guide docs/guide.md
+# The other sections need servers that this machine doesn't have.
+for section in "Get alerts" "Decide what wakes you" "Silence alerts during maintenance" "Know when the manager fails"; do
+    check "so do those of '$section'" follow_guide docs/guide/alerts.md "$section"
+done
 check "its receiver is the README's" [ "$(grep -c webhook_file /etc/tcpmon/fleet.json)" = 2 ]
 printf '2\nalert chat http://ntfy.sh/s3cret-chat\n\n\n4\n' | tcpmon-manager >&2
 check "the menu's receiver gets its test" grep s3cret-chat /root/alerts
