@@ -29,10 +29,13 @@ use crate::sys::line_reader::{LineEnd, LineReader};
 /// The default number of inputs of each kind. The 32-bit tests run in a slow emulator.
 const CASES: u64 = if cfg!(target_pointer_width = "32") { 2_000 } else { 6_000 };
 
-/// Returns the example messages and records from the protocol's documentation.
+/// Returns the example messages and records from the protocol's documentation and transcripts.
 fn protocol_lines() -> Vec<Vec<u8>> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/inside/protocol.md");
-    let text = std::fs::read_to_string(path).unwrap();
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let mut text = std::fs::read_to_string(root.join("docs/inside/protocol.md")).unwrap();
+    for name in ["transcripts.txt", "original.jsonl", "compact.jsonl", "handshake.txt"] {
+        text += &std::fs::read_to_string(root.join("tests/data/protocol").join(name)).unwrap();
+    }
     let bare = |line: &str| line.trim_start_matches(|c: char| "MA: ".contains(c)).to_string();
     let lines = text.lines().map(bare).filter(|line| line.starts_with('{'));
     lines.map(String::into_bytes).collect()

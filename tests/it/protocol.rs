@@ -1,5 +1,5 @@
-//! Verifies `docs/inside/protocol.md` by replaying its transcripts against a real agent and
-//! checking that its example lines round-trip byte for byte.
+//! Verifies `docs/inside/protocol.md` by checking that its example lines round-trip byte for byte,
+//! and by replaying its transcript and those in `tests/data/protocol` against a real agent.
 //!
 //! In a transcript, the test sends the `M:` lines and expects the `A:` lines. `<end>` closes the
 //! connection; if the manager closed it, the next `M:` line reconnects. A `<word>` is a placeholder
@@ -16,6 +16,9 @@ use tcpmon::model::record::Record;
 use tcpmon::testing::{Hello, Message, Role, Value, content_hash, json};
 
 use crate::support::{Peer, Running, manager, program};
+
+const MANUAL: &str = "docs/inside/protocol.md";
+const TRANSCRIPTS: &str = "tests/data/protocol/transcripts.txt";
 
 const MESSAGES: [&str; 11] = [
     "open", "hello", "bye", "beat", "resume", "now", "epoch", "ack", "config", "applied",
@@ -42,7 +45,7 @@ fn blocks<'t>(text: &'t str, language: &str) -> Vec<(usize, Vec<&'t str>)> {
 
 #[test]
 fn every_example_is_what_the_programs_write() {
-    let text = document("docs/inside/protocol.md");
+    let text = document(MANUAL);
     let mut seen = String::new();
     for (at, lines) in blocks(&text, "json") {
         for line in lines {
@@ -76,31 +79,58 @@ fn rewritten(line: &str) -> String {
 }
 
 #[test]
-fn an_agent_answers_as_in_every_transcript() {
-    let text = document("docs/inside/protocol.md");
+fn an_agent_answers_as_in_the_manual() {
+    let text = document(MANUAL);
     let transcripts = blocks(&text, "transcript");
-    assert!(transcripts.len() >= 8, "too few transcripts were found");
+    assert!(!transcripts.is_empty(), "no transcript was found");
     for (at, lines) in transcripts {
-        let dir = tempfile::tempdir().unwrap();
-        let mut command = program("tcpmon-agent");
-        command.args(["--listen", "127.0.0.1:0", "--name", "attic", "--data"]);
-        let mut agent = Running::start(command.arg(dir.path()));
-        let target = TcpListener::bind("127.0.0.1:0").unwrap();
-        let port = target.local_addr().unwrap().port().to_string();
-        let mut play = Play {
-            agent: agent.listening(),
-            at,
-            bound: HashMap::from([("port".to_string(), port)]),
-            connection: None,
-        };
-        lines.into_iter().for_each(|line| play.line(line));
+        replay(MANUAL, at, &lines);
+    }
+}
+
+#[test]
+fn an_agent_answers_as_in_every_transcript() {
+    let text = document(TRANSCRIPTS);
+    let mut at = 0;
+    // The first paragraph is the file's heading.
+    let paragraphs: Vec<&str> = text.split("\n\n").collect();
+    assert!(paragraphs.len() > 8, "too few transcripts were found");
+    for paragraph in paragraphs {
+        let (comments, lines): (Vec<_>, Vec<_>) =
+            paragraph.lines().partition(|line| line.starts_with('#'));
+        at += comments.len();
+        if !lines.is_empty() {
+            replay(TRANSCRIPTS, at, &lines);
+        }
+        at += lines.len() + 1;
+    }
+}
+
+/// Plays a transcript, which follows line `at` of `file`, against a new agent.
+fn replay(file: &'static str, at: usize, lines: &[&str]) {
+    let dir = tempfile::tempdir().unwrap();
+    let mut command = program("tcpmon-agent");
+    command.args(["--listen", "127.0.0.1:0", "--name", "attic", "--data"]);
+    let mut agent = Running::start(command.arg(dir.path()));
+    let target = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = target.local_addr().unwrap().port().to_string();
+    let mut play = Play {
+        agent: agent.listening(),
+        file,
+        at,
+        bound: HashMap::from([("port".to_string(), port)]),
+        connection: None,
+    };
+    for line in lines {
+        play.line(line);
     }
 }
 
 /// A transcript that is being played.
 struct Play {
     agent: SocketAddr,
-    /// The current line of the document, for error messages.
+    /// The transcript's file and its current line, for error messages.
+    file: &'static str,
     at: usize,
     /// The values of the placeholders that stay the same.
     bound: HashMap<String, String>,
@@ -195,7 +225,7 @@ impl Play {
             }
         };
         if let Err(why) = fits(pattern, &line, &mut self.bound) {
-            panic!("docs/inside/protocol.md:{at}: {why}\nshown: {pattern}\ncame:  {line}");
+            panic!("{}:{at}: {why}\nshown: {pattern}\ncame:  {line}", self.file);
         }
         if wants_record {
             Record::parse(line.as_bytes()).unwrap_or_else(|damage| panic!("{line}: {damage}"));
@@ -205,7 +235,7 @@ impl Play {
     fn await_end(&mut self) {
         let at = self.at;
         let rest = self.connection().next(false);
-        assert_eq!(rest, None, "docs/inside/protocol.md:{at}: expected the end");
+        assert_eq!(rest, None, "{}:{at}: expected the end", self.file);
         self.connection = None;
     }
 }

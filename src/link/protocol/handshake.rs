@@ -709,7 +709,7 @@ mod tests {
         assert_eq!(kind("unknown message \"authentication failed\""), ErrorKind::Other);
     }
 
-    /// The manual's example: a handshake whose random numbers repeat one byte.
+    /// Returns a handshake whose random numbers repeat one byte.
     fn example() -> String {
         let mut wire = wire(&untouched);
         let (one, two) = ((manager(), Some(key())), (agent(), Some(vec![key()])));
@@ -727,14 +727,11 @@ mod tests {
     }
 
     #[test]
-    fn the_handshake_in_the_manual_is_right() {
-        let manual = include_str!("../../../docs/inside/protocol.md");
-        let block = manual.split("```handshake\n").nth(1).unwrap_or_default();
-        let shown = block.split("```").next().unwrap_or_default();
+    fn the_published_handshake_is_right() {
         if std::env::var_os("TCPMON_BLESS").is_some() {
-            let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/inside/protocol.md");
-            return std::fs::write(path, manual.replace(shown, &example())).unwrap();
+            let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/protocol/handshake.txt");
+            return std::fs::write(path, example()).unwrap();
         }
-        assert_eq!(shown, example());
+        assert_eq!(include_str!("../../../tests/data/protocol/handshake.txt"), example());
     }
 }

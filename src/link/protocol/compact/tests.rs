@@ -208,28 +208,21 @@ fn malformed_messages_are_refused_with_the_reason() {
     }
 }
 
-/// Returns the lines of the manual's example, and their compact form.
-fn example() -> [String; 2] {
-    let manual = include_str!("../../../../docs/inside/protocol.md");
-    ["```original\n", "```compact\n"].map(|fence| {
-        let (_, block) = manual.split_once(fence).unwrap();
-        block.split_once("```").unwrap().0.to_string()
-    })
-}
+/// The example to which the manual refers, and its compact form.
+const ORIGINAL: &str = include_str!("../../../../tests/data/protocol/original.jsonl");
+const COMPACT: &str = include_str!("../../../../tests/data/protocol/compact.jsonl");
 
 #[test]
-fn the_example_in_the_manual_is_right() {
-    let [original, compact] = example();
-    assert_eq!(round_trip(&original), compact);
+fn the_published_example_is_right() {
+    assert_eq!(round_trip(ORIGINAL), COMPACT);
 }
 
 #[test]
 fn any_input_is_refused_or_expanded_to_a_bounded_number_of_lines() {
-    let [_, compact] = example();
-    let golden: Vec<Vec<u8>> = compact.lines().map(|line| line.as_bytes().to_vec()).collect();
+    let golden: Vec<Vec<u8>> = COMPACT.lines().map(|line| line.as_bytes().to_vec()).collect();
     fuzz("compact lines", &golden, |input| {
         let mut expander = Expander::default();
-        expand(&mut expander, compact.as_bytes()).unwrap();
+        expand(&mut expander, COMPACT.as_bytes()).unwrap();
         let mut lines = VecDeque::new();
         if expander.expand(input, &mut lines) == Ok(true) {
             assert!((1..=ROWS_MAX).contains(&lines.len()));
