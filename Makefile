@@ -153,7 +153,7 @@ stale: ## checks that the test filters in all suites still match
 	$(PROGRAM_TESTS) -- --list >target/program-tests.txt
 	sh tests/stale.sh target/library-tests.txt target/program-tests.txt
 
-check: ## checks format, lints, docs and the rules of docs/inside/style.md
+check: ## checks format, lints, docs and the rules of docs/CONTRIBUTING.md
 	$(CARGO) fmt --check
 	$(CARGO) clippy --all-targets -- -D warnings
 	RUSTDOCFLAGS='-D warnings' $(CARGO) doc --no-deps --document-private-items

@@ -1,4 +1,4 @@
-//! Checks the repository's own rules, which `docs/inside/style.md` describes.
+//! Checks the repository's own rules, which `docs/CONTRIBUTING.md` describes.
 //!
 //! Only tracked files are checked. Each rule is also tested on input that breaks it, because a rule
 //! that detects nothing would always pass.
