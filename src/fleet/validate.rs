@@ -156,7 +156,7 @@ fn check_targets(fleet: &Fleet, target_index: &TargetIndex, problems: &mut Probl
         if !is_bounded[index] {
             problems.report(format_args!("targets[{index}].depends_on"), || {
                 format!(
-                    "the dependencies form a cycle, or a chain of more than {DEPENDS_MAX} targets"
+                    "the dependencies form a cycle, or a chain of more than {DEPENDS_MAX} steps"
                 )
             });
         }
