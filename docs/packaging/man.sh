@@ -1,5 +1,5 @@
 #!/bin/sh
-# Generates the man pages from the --help output in docs/help and from the pages of docs/reference that list keys:
+# Generates the man pages from the --help output in docs/help and from the pages of docs/reference about the fleet file:
 #   sh docs/packaging/man.sh DIR             writes to DIR/man1 and DIR/man5, which must exist
 set -eu
 
@@ -81,4 +81,4 @@ is_verbatim { print plain($0); next }
 /^- / { print ".IP \\(bu 2\n" inline(substr($0, 3)); next }
 /^$/ { print ".PP"; next }
 { sub(/^ +/, ""); print inline($0) }
-' "$docs/reference/fleet.md" "$docs/reference/checks.md" "$docs/reference/sites.md" "$docs/reference/alerts.md" >"$dir/man5/tcpmon-fleet.5"
+' "$docs/reference/fleet.md" "$docs/reference/import.md" "$docs/reference/checks.md" "$docs/reference/sites.md" "$docs/reference/alerts.md" >"$dir/man5/tcpmon-fleet.5"
