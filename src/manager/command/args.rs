@@ -44,7 +44,7 @@ pub const MONITORING: &[&str] = &[
      loopback; port 0 picks a free port",
     "--take-over  replace configurations on agents that belong to another manager",
     "--flush D  maximum delay before received results are synced to disk; agents keep their \
-     copy until then (default: 1m, or 15s for the embedded agent)",
+     copy until then (default: 1m, or 15s for the built-in agent)",
     "--history-limit SIZE  maximum size of the history; to stay below it, old results are \
      summarised and eventually deleted (default: 1GiB)",
     access::HTTP,

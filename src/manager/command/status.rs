@@ -72,8 +72,8 @@ pub const PROGRAM: Program = Program {
          no agent to probe its targets, or if it has nothing by the given name",
     ],
     more: "AGENTS 1/3 means that 1 of the target's 3 agents sees it in this STATE.\n\
-           Each location has a column that shows the target's latency from there, or the reason \
-           for the failure.",
+           Each site has a column that shows the target's latency from there, or the reason for \
+           the failure.",
     positionals_max: 1,
 };
 

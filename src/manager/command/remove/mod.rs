@@ -40,8 +40,8 @@ pub const REMOVE: Program = Program {
         "tcpmon-manager remove PATTERN... [--with-data] [--json] [--config FILE] [--data DIR]",
     ],
     opts: &[
-        "--with-data  also delete the targets' history; with group:NAME, also remove the group's \
-         agents, alerts and exports",
+        "--with-data  also hide the targets' results, which stay on disk until retention deletes \
+         them; with group:NAME, also remove the group's agents, receivers and exports",
         JSON,
         CONFIG_IN_USE,
         DATA,
@@ -50,9 +50,9 @@ pub const REMOVE: Program = Program {
            group:NAME for a group's targets. It can also be alert:NAME, export:NAME, agent:NAME or \
            window:NUMBER.\n\
            A target can't be removed while another one depends on it. Without --with-data, the \
-           history is kept, and so is the previous fleet file, until the next edit.\n\
+           results stay visible, and the previous fleet file is kept until the next edit.\n\
            --with-data needs the running manager, and also accepts what was removed earlier. For a \
-           group, it deletes only the time that targets spent in that group.",
+           group, it hides only the time that targets spent in that group.",
     positionals_max: TARGETS_MAX,
 };
 
