@@ -299,6 +299,7 @@ fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Ag
     let version = env!("CARGO_PKG_VERSION").to_string();
     recorder.spool.push(clock::wall(), &Body::Start { version });
     recorder.record_clock(clock::wall(), clock::mono());
+    resolver.keep_local_names(dir);
     let prober = Prober::start(resolver, options.reach, Arc::clone(&recorder))?;
 
     let mut managers = KnownManagers::open(dir, recorder.spool.order)?;

@@ -4,18 +4,26 @@
 //! An office's name server may serve `.local` too, so the system always goes first. What a failure
 //! means depends on who gave the last answer: no device may stand in for a name server that has
 //! failed, and a name server is not to blame for a device that is switched off.
+//!
+//! An agent saves the last answers, because a device that multicast doesn't reach can only be asked at
+//! its address.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;
+use std::path::Path;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use super::cache::{NO_DEVICE, is_negative_answer};
 use super::{NAMES_MAX, confirm};
+use crate::base::json::object_fields;
+use crate::base::sort::CompactSort;
 use crate::model::Mono;
 use crate::net::dns::multicast;
 use crate::sys::clock;
+use crate::sys::files::StateFile;
 use crate::sys::threads::lock;
 
 /// How long a device's answer stands if it gives no other, because one that saves power misses many
@@ -24,20 +32,47 @@ const ANSWER_LIFETIME: Duration = Duration::from_secs(60);
 
 type LookupResult = io::Result<Vec<IpAddr>>;
 
-/// Who last had addresses for a name.
+/// The last addresses of a name, and who had them.
 #[derive(Clone)]
-enum Source {
-    System { addrs: Vec<IpAddr> },
-    Device { addrs: Vec<IpAddr>, at: Mono },
+struct Source {
+    addrs: Vec<IpAddr>,
+    /// Whether the answer came from a device instead of the system.
+    is_device: bool,
+    /// When the answer came. After a restart, that is the start of the process.
+    at: Mono,
 }
+
+object_fields!(Source: addrs, is_device; at);
 
 /// The source of each `.local` name that has been resolved.
 #[derive(Default)]
-pub(super) struct LocalNames(Mutex<HashMap<Box<str>, Source>>);
+pub(super) struct LocalNames {
+    sources: Mutex<BTreeMap<Box<str>, Source>>,
+    file: Mutex<Option<StateFile>>,
+    is_unsaved: AtomicBool,
+}
 
 impl LocalNames {
+    /// Loads the sources that were saved in `dir`, and keeps them there from now on.
+    pub(super) fn load(&self, dir: &Path) {
+        let file = StateFile::new(dir.join("local-names.json"), "a list of names");
+        *lock(&self.sources) = file.load().ok().flatten().unwrap_or_default();
+        *lock(&self.file) = Some(file);
+    }
+
+    /// Saves the sources if they have changed, unless another thread is waiting for the disk. What
+    /// remains unsaved is left to the next call.
+    pub(super) fn save(&self) {
+        let guard = self.file.try_lock();
+        let Ok(Some(file)) = guard.as_deref() else { return };
+        if self.is_unsaved.swap(false, Ordering::Relaxed) {
+            let sources = lock(&self.sources).clone();
+            self.is_unsaved.fetch_or(file.save(&sources).is_err(), Ordering::Relaxed);
+        }
+    }
+
     pub(super) fn lookup(&self, host: &str) -> LookupResult {
-        let mut source = lock(&self.0).get(host).cloned();
+        let mut source = lock(&self.sources).get(host).cloned();
         let result = choose_answer(
             &mut source,
             confirm::system_lookup(host),
@@ -46,13 +81,22 @@ impl LocalNames {
             clock::mono(),
         );
         if let Some(source) = source {
-            let mut sources = lock(&self.0);
-            if sources.len() > NAMES_MAX {
-                sources.clear();
-            }
-            sources.insert(host.into(), source);
+            self.store(host, source);
         }
         result
+    }
+
+    fn store(&self, host: &str, mut source: Source) {
+        // A name server may rotate the addresses, which is no reason to write to the disk.
+        source.addrs.compact_sort_by_key(|ip| *ip);
+        let mut sources = lock(&self.sources);
+        if sources.len() > NAMES_MAX {
+            sources.clear();
+        }
+        let previous = sources.insert(host.into(), source.clone());
+        if previous.is_none_or(|it| it.addrs != source.addrs || it.is_device != source.is_device) {
+            self.is_unsaved.store(true, Ordering::Relaxed);
+        }
     }
 }
 
@@ -67,24 +111,21 @@ fn choose_answer(
 ) -> LookupResult {
     let error = match from_system {
         Ok(addrs) => {
-            *source = Some(Source::System { addrs: addrs.clone() });
+            *source = Some(Source { addrs: addrs.clone(), is_device: false, at: now });
             return Ok(addrs);
         }
         Err(error) => error,
     };
-    if matches!(source, Some(Source::System { .. })) && !is_negative_answer(&error) {
+    if matches!(source, Some(Source { is_device: false, .. })) && !is_negative_answer(&error) {
         return check_failure(error);
     }
 
-    let from_devices = ask_devices(match source {
-        Some(Source::System { addrs } | Source::Device { addrs, .. }) => addrs,
-        None => &[],
-    });
+    let from_devices = ask_devices(source.as_ref().map_or(&[], |source| &source.addrs));
     if let Some(addrs) = from_devices.as_ref().ok().filter(|addrs| !addrs.is_empty()) {
-        *source = Some(Source::Device { addrs: addrs.clone(), at: now });
+        *source = Some(Source { addrs: addrs.clone(), is_device: true, at: now });
         return from_devices;
     }
-    let Some(Source::Device { addrs, at }) = source else { return check_failure(error) };
+    let Some(Source { addrs, is_device: true, at }) = source else { return check_failure(error) };
     if now.since(*at) < ANSWER_LIFETIME {
         return Ok(addrs.clone());
     }
@@ -156,6 +197,33 @@ mod tests {
             let found =
                 choose_answer(&mut source, result(UNKNOWN), |last| Ok(last.to_vec()), Err, later);
             assert_eq!(found.unwrap(), result(OF_DEVICE).unwrap());
+        }
+    }
+
+    #[test]
+    fn a_restart_keeps_the_last_address_and_who_had_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let start = || {
+            let names = LocalNames::default();
+            names.load(dir.path());
+            names
+        };
+        for (is_device, after_failure) in [(true, OF_DEVICE), (false, FAILED)] {
+            let names = start();
+            let addrs = result(OF_DEVICE).unwrap();
+            names.store("printer.local", Source { addrs, is_device, at: Mono(0) });
+            names.save();
+
+            let later = Mono(0).after(Duration::from_secs(300));
+            let find = |system, devices: fn(&[IpAddr]) -> LookupResult| {
+                let mut source = lock(&start().sources).get("printer.local").cloned();
+                let found = choose_answer(&mut source, result(system), devices, Err, later);
+                found.map_or_else(|error| error.to_string(), |addrs| addrs[0].to_string())
+            };
+            assert_eq!(find(UNKNOWN, |last| Ok(last.to_vec())), OF_DEVICE);
+            assert_eq!(find(FAILED, |last| Ok(last.to_vec())), after_failure);
+            let gone = if is_device { NO_DEVICE } else { UNKNOWN };
+            assert_eq!(find(UNKNOWN, |_| Ok(Vec::new())), gone);
         }
     }
 

@@ -14,6 +14,7 @@ mod queue;
 use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -44,7 +45,7 @@ const LOOKUP_TIMES_MAX: usize = 256;
 const MDNS_HINT: &str = "; if the device is on, mDNS doesn't reach it, or a firewall here such as ufw \
     drops the replies from UDP port 5353: allow those, or use its IP address";
 
-type Lookup = dyn Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync;
+type Lookup = dyn Fn(&str, &LocalNames) -> io::Result<Vec<IpAddr>> + Send + Sync;
 
 /// A caching resolver. Clones share the cache and the threads.
 #[derive(Clone)]
@@ -52,6 +53,7 @@ pub struct Resolver(Arc<Shared>);
 
 struct Shared {
     lookup: Box<Lookup>,
+    local_names: LocalNames,
     state: Mutex<ResolverState>,
     lookup_finished: Condvar,
     pool: Arc<Pool>,
@@ -93,8 +95,7 @@ impl Default for Resolver {
     fn default() -> Self {
         let descriptors = budget::ledger().capacity().of(Resource::Descriptors) as usize;
         let threads = (descriptors / DESCRIPTORS_PER_LOOKUP).clamp(THREADS_MIN, THREADS_MAX);
-        let local_names = LocalNames::default();
-        Resolver::with_threads(Box::new(move |host| look_up(host, &local_names)), threads)
+        Resolver::with_threads(Box::new(look_up), threads)
     }
 }
 
@@ -104,7 +105,7 @@ impl Resolver {
     pub(crate) fn with(
         lookup: impl Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync + 'static,
     ) -> Self {
-        Resolver::with_threads(Box::new(lookup), THREADS_MAX)
+        Resolver::with_threads(Box::new(move |host, _| lookup(host)), THREADS_MAX)
     }
 
     fn with_threads(lookup: Box<Lookup>, threads: usize) -> Resolver {
@@ -116,6 +117,7 @@ impl Resolver {
         };
         Resolver(Arc::new(Shared {
             lookup,
+            local_names: LocalNames::default(),
             state: Mutex::new(state),
             lookup_finished: Condvar::new(),
             // The control has a thread of its own.
@@ -186,6 +188,12 @@ impl Resolver {
     /// Uses `ip` for `address` until a lookup is answered, unless one has been already.
     pub(crate) fn remember(&self, address: &HostPort, ip: IpAddr) {
         self.update(address, |entry| entry.remember(ip));
+    }
+
+    /// Keeps the last addresses of `.local` names in the data directory `dir`, and loads those that are
+    /// there.
+    pub(crate) fn keep_local_names(&self, dir: &Path) {
+        self.0.local_names.load(dir);
     }
 
     /// Waits briefly for a new lookup of `address`, in case it has moved since it was cached. Does
@@ -377,7 +385,7 @@ impl Resolver {
 
     fn run_lookup(&self, ticket: &Ticket) {
         let began = clock::mono();
-        let result = (self.0.lookup)(&ticket.host);
+        let result = (self.0.lookup)(&ticket.host, &self.0.local_names);
         let took = clock::mono().since(began);
         let uses_name_server = !confirm::is_multicast_name(&ticket.host);
         let mut state = lock(&self.0.state);
@@ -391,6 +399,7 @@ impl Resolver {
         self.start_queued_lookups(&mut state);
         drop(state);
         self.0.lookup_finished.notify_all();
+        self.0.local_names.save();
     }
 
     /// Looks up an unrelated name in the background, if that is due, because `host` gets no answer.
@@ -407,7 +416,7 @@ impl Resolver {
 
     fn run_control(&self) {
         // The final dot keeps the search domains out of it.
-        let result = (self.0.lookup)(&format!("{}.", confirm::control_name()));
+        let result = (self.0.lookup)(&format!("{}.", confirm::control_name()), &self.0.local_names);
         if let Some(control) = &mut lock(&self.0.state).control {
             control.finish(!is_unanswered(&result), clock::mono());
         }
