@@ -1,8 +1,10 @@
 //! The agent's active configuration, which is saved to disk so that it survives a restart.
 //!
-//! A configuration is always saved before it takes effect. It is checked against `--allow` and
-//! `--deny` when a manager sends it. A saved configuration is loaded even if those rules have
-//! changed since; only the targets that they now forbid will fail.
+//! A configuration takes effect even if it can't be saved yet, as on a full disk. If the agent
+//! restarts before then, it loads the previous one, and its manager sends the new one again.
+//!
+//! A configuration is checked against `--allow` and `--deny` when a manager sends it. A saved one is
+//! loaded even if those rules have changed since; only the targets that they now forbid will fail.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -66,6 +68,8 @@ pub struct ActiveConfig {
     file: StateFile,
     reach: AddressFilter,
     pub revision: Option<Revision>,
+    /// The next content of the file, until it has been saved.
+    unsaved: Option<String>,
     /// Whether the configuration has no targets.
     is_empty: bool,
     /// Rate limit for log messages about rejected configurations.
@@ -91,16 +95,18 @@ impl ActiveConfig {
         let (revision, targets) = saved.unzip();
         let targets = targets.unwrap_or_default();
         let is_empty = targets.is_empty();
-        (ActiveConfig { file, reach, revision, is_empty, rejected: LogLimit::default() }, targets)
+        let rejected = LogLimit::default();
+        (ActiveConfig { file, reach, revision, unsaved: None, is_empty, rejected }, targets)
     }
 
-    /// Validates, saves and activates a configuration that a manager has sent.
+    /// Validates and activates a configuration that a manager has sent. The caller must then
+    /// [save](ActiveConfig::save) it.
     ///
     /// Returns the targets to probe from now on, or `None` if the configuration is already active.
     ///
     /// # Errors
     ///
-    /// Returns all problems with the configuration, or the reason why it could not be saved.
+    /// Returns all problems with the configuration.
     pub fn offer(
         &mut self,
         offered: &Revision,
@@ -117,20 +123,18 @@ impl ActiveConfig {
         }
         let targets =
             config::parse_agent_config(text.as_bytes(), &self.reach).map_err(problem_texts)?;
-        self.save(offered, text).map_err(|error| vec![error.to_string()])?;
+        self.unsaved = Some(file_content(offered, text));
         self.revision = Some(offered.clone());
         self.is_empty = targets.is_empty();
         Ok(Some(targets))
     }
 
-    /// Saves a configuration, of which `text` is the JSON form.
-    fn save(&self, revision: &Revision, mut text: String) -> Result<()> {
-        // Prepend the revision line in place, because the configuration may be large and expensive
-        // to copy.
-        text.insert_str(0, &(revision.json() + "\n"));
-        text.push('\n');
-        self.file.save_bytes(text.as_bytes())?;
-        memory::release(text.into_bytes());
+    /// Saves the active configuration, unless that has been done.
+    pub fn save(&mut self) -> Result<()> {
+        if let Some(text) = &self.unsaved {
+            self.file.save_bytes(text.as_bytes())?;
+        }
+        memory::release(self.unsaved.take().unwrap_or_default().into_bytes());
         Ok(())
     }
 
@@ -141,10 +145,12 @@ impl ActiveConfig {
     /// Gives the configuration to the manager `to`, which is called `name`, if it belongs to `from`.
     /// Returns whether it did.
     pub(super) fn transfer(&mut self, from: Id, to: Id, name: &Name) -> Result<bool> {
+        self.save()?;
         let saved = self.file.read_with(parse)?.filter(|(revision, _)| revision.owner == from);
         let Some((revision, targets)) = saved else { return Ok(false) };
         let revision = Revision { owner: to, owner_name: name.clone(), ..revision };
-        self.save(&revision, config::agent_config_json(&targets))?;
+        let text = file_content(&revision, config::agent_config_json(&targets));
+        self.file.save_bytes(text.as_bytes())?;
         self.revision = Some(revision);
         Ok(true)
     }
@@ -164,6 +170,14 @@ impl ActiveConfig {
 fn config_file(dir: &Path) -> StateFile {
     StateFile::new(dir.join("config.jsonl"), "a configuration")
         .with_limit(AGENT_CONFIG_BYTES_MAX + REVISION_BYTES_MAX)
+}
+
+/// Returns the content of the file for a configuration, of which `text` is the JSON form.
+fn file_content(revision: &Revision, mut text: String) -> String {
+    // Prepend the revision line in place, because the configuration may be large and expensive to
+    // copy.
+    text.insert_str(0, &(revision.json() + "\n"));
+    text + "\n"
 }
 
 /// Returns the revision of the configuration in `dir`, if that is usable. An agent may be running.
@@ -200,6 +214,7 @@ mod tests {
     use super::*;
     use crate::link::protocol::content_hash;
     use crate::model::ContentHash;
+    use crate::sys::files::simulated as disk;
 
     fn revision(owner: u64, counter: u64, hash: u64) -> Revision {
         Revision {
@@ -250,9 +265,35 @@ mod tests {
         let problems =
             settings.offer(&revision(1, 2, 2), false, r#"{"targets":[{"name":"a b"},{}]}"#.into());
         assert!(problems.unwrap_err().len() > 3);
+        settings.save().unwrap();
         let (again, targets) = ActiveConfig::open(dir.path(), AddressFilter::default());
         assert_eq!(again.revision.as_ref(), Some(&revision(1, 1, 1)));
         assert_eq!(targets, taken);
+    }
+
+    #[test]
+    fn a_configuration_takes_effect_on_a_full_disk_and_is_saved_later() {
+        let _disk = disk::start();
+        let dir = Path::new("/a");
+        files::ensure_dir(dir).unwrap();
+        let (mut config, _) = ActiveConfig::open(dir, AddressFilter::default());
+        let offer = |config: &mut ActiveConfig, counter| {
+            let text = format!(
+                r#"{{"targets":[{{"name":"a","address":"h:{counter}","interval_ms":1000,"timeout_ms":500,"retries":0}}]}}"#
+            );
+            config.offer(&revision(1, counter, counter), false, text).unwrap().unwrap()
+        };
+        offer(&mut config, 1);
+        config.save().unwrap();
+        disk::with(|disk| disk.fail(dir, Some((0, disk::Failing::Taken))));
+        offer(&mut config, 2);
+        let latest = offer(&mut config, 3);
+        assert!(config.save().is_err());
+        assert_eq!(saved_revision(dir), Some(revision(1, 1, 1)));
+
+        disk::with(|disk| disk.fail(dir, None));
+        config.save().unwrap();
+        assert_eq!(ActiveConfig::open(dir, AddressFilter::default()).1, latest);
     }
 
     #[test]
@@ -268,7 +309,9 @@ mod tests {
 
         let dir = tempfile::tempdir().unwrap();
         let open = || ActiveConfig::open(dir.path(), AddressFilter::default());
-        let taken = open().0.offer(&revision(1, 1, 1), false, text).unwrap();
+        let (mut first, _) = open();
+        let taken = first.offer(&revision(1, 1, 1), false, text).unwrap();
+        first.save().unwrap();
         assert_eq!(Some(open().1), taken);
 
         // Releases up to 0.12.0 moved them to the first line, with a list for each HTTP check.
@@ -296,6 +339,7 @@ mod tests {
             let (mut settings, _) = ActiveConfig::open(dir.path(), AddressFilter::default());
             let hash = content_hash(text).0;
             let taken = settings.offer(&revision(owner, counter, hash), false, text.to_string());
+            settings.save().unwrap();
             taken.is_ok()
         };
         assert!(offer(1, 5, text) && !offer(2, 1, nothing));
@@ -314,6 +358,7 @@ mod tests {
         let (mut settings, _) = ActiveConfig::open(dir.path(), AddressFilter::default());
         let text = r#"{"targets":[{"name":"a","address":"10.0.0.7:1","interval_ms":1000,"timeout_ms":500,"retries":0}]}"#;
         let taken = settings.offer(&revision(1, 1, 1), false, text.to_string()).unwrap();
+        settings.save().unwrap();
         let reach = || AddressFilter::parse([].into_iter(), ["10.0.0.0/8"].into_iter()).unwrap();
         let (mut again, targets) = ActiveConfig::open(dir.path(), reach());
         assert_eq!(Some(targets), taken);

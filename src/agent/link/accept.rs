@@ -113,6 +113,7 @@ pub fn start_contact_reports(agent: &Arc<Agent>, dials: bool) -> Result<()> {
             let activity = agent.activity(dials);
             let lines = lock(&agent.managers).poll_contact_logs(activity);
             lines.into_iter().for_each(log::line);
+            agent.retry_saving_config();
         }
     };
     threads::start("contact", STACK_BYTES, report).map(drop)

@@ -497,6 +497,12 @@ impl Agent {
         }
     }
 
+    /// Tries again to save a configuration that could not be saved when it was applied.
+    pub fn retry_saving_config(&self) {
+        // The first failure was logged.
+        let _ = lock(&self.config).save();
+    }
+
     /// Applies a complete configuration, and returns the reply for the manager.
     fn configure(&self, revision: &Revision, take_over: bool, text: String) -> Message {
         let mut config = lock(&self.config);
@@ -506,6 +512,10 @@ impl Agent {
             Ok(targets) => {
                 if let Some(targets) = targets {
                     let count = pluralize(targets.len(), "target");
+                    // Save first, so that a restart resumes the targets that the records name.
+                    if let Err(error) = config.save() {
+                        log::line(format_args!("{error}; the configuration will be saved later"));
+                    }
                     self.prober.replace_targets(targets, false);
                     self.log_info(format_args!(
                         "configuration {counter} of manager {owner} applied: {count}"

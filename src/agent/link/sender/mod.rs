@@ -114,6 +114,7 @@ impl Sender {
         let compare = compare.or_else(|| self.window_probe(now));
         if now >= self.next_keepalive {
             agent.prober.recheck_names();
+            agent.retry_saving_config();
         }
         // Report a change of status immediately, instead of waiting for the next keepalive.
         let status_changed = agent.recorder.spool.disk_error().is_some()
