@@ -295,7 +295,7 @@ impl Matcher {
 
     /// Records that the agent probes the target `name` at `address`, starting at time `since`. If
     /// `since` is `None` and the address is unchanged, the previous start time is kept.
-    fn set_address(&mut self, name: &Name, address: &HostPort, since: Option<Wall>) {
+    pub fn set_address(&mut self, name: &Name, address: &HostPort, since: Option<Wall>) {
         let since = since.or(self.since(name, address));
         let assignments = self.assignments(name);
         if !assignments.is_empty() {

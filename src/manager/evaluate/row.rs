@@ -190,6 +190,12 @@ impl RowTimeline {
         self.set_last(at);
     }
 
+    /// Lets the next results decide the state from scratch, unless an outage has yet to end.
+    pub fn forget_success(&mut self) {
+        self.health.decided.take_if(|(state, _)| state.responds());
+        self.changed = true;
+    }
+
     /// Records that the target is probed every `interval`, starting at `at`.
     ///
     /// The target keeps its state if probing is `resumed` after a restart, or if only its settings

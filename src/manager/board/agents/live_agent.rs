@@ -134,7 +134,14 @@ impl LiveAgent {
             let failure = entry.failure.as_ref().map(|(why, text)| (*why, &**text));
             let latest = RowResult::new(entry.at, entry.us, failure);
             rows.update(row, |row| {
-                row.apply_latest_result(latest, entry.since, &manager_time, is_behind);
+                let former = row.as_former(&entry.address);
+                row.set_former_address(former);
+                if former.is_some() && row.had_moved_by(manager_time(entry.at)) {
+                    // The record that names this address may be older than those that a restart replays.
+                    self.matcher.set_address(&entry.target, &entry.address, None);
+                } else {
+                    row.apply_latest_result(latest, entry.since, &manager_time, is_behind);
+                }
                 if has_restarted {
                     // A new run doesn't know when a state began before its start.
                     row.backlog_from = None;

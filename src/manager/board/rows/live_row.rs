@@ -4,6 +4,10 @@
 //! backlog first sends its latest result for each target, so that the display is up to date
 //! immediately. Those results go into a provisional copy of the timeline, which is used until the
 //! backlog has been delivered.
+//!
+//! After an edit of the target's address, the row is unknown until it has a result from the new one.
+//! An agent that is disconnected or has rejected the edit goes on probing the former address. The
+//! history keeps those results, but they say nothing about the address that is displayed.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -13,7 +17,8 @@ use super::rotation::Rotation;
 use super::trust::TrustHistory;
 use super::wrong_answers::WrongAnswers;
 use crate::base::json::object_fields;
-use crate::base::units::AddressScope;
+use crate::base::units::{AddressScope, HostPort};
+use crate::fleet::Matcher;
 use crate::manager::evaluate::blindness::{Blindness, LatestProbe};
 use crate::manager::evaluate::health::{State, Streak};
 use crate::manager::evaluate::own_address::OwnAddress;
@@ -92,7 +97,9 @@ pub struct LiveRow {
     present: Option<Box<RowTimeline>>,
     /// The time of the last result before the backlog, while `present` stands in for all of it.
     pub backlog_from: Option<Wall>,
-    /// The most recent result.
+    /// The address of the most recent result, if the target has another one now.
+    former_address: Option<Box<HostPort>>,
+    /// The most recent result, unless it is from a former address.
     pub last: Option<RowResult>,
     /// The target's most recent failure before `last`.
     earlier_failure: Option<Box<RowResult>>,
@@ -166,7 +173,7 @@ pub enum Role {
 times!(LiveRow: timeline, present, backlog_from, last_run, last_seen, last_success_at, created_at,
     last_failure_at, failure_streaks, last_slow_at, started_at, usable_at, resumed_at, trust, own_address, reached_at, wrong_answers,
     reported_failures;
-    agent, target, last, earlier_failure, certificate, rotation,
+    agent, target, former_address, last, earlier_failure, certificate, rotation,
     resolved, note, reported, is_skipped, is_dirty, stale_timer_at, recent, has_alerts_off, outage_after, role);
 
 impl LiveRow {
@@ -197,7 +204,48 @@ impl LiveRow {
         } else if watched.target != self.target {
             self.rotation.restart();
         }
-        LiveRow { target: watched.target, ..self }
+        let previous = std::mem::replace(&mut self.target, watched.target);
+        let probed = self.former_address.take().map_or(previous.address, |address| *address);
+        self.set_former_address((probed != self.target.address).then_some(&probed));
+        self
+    }
+
+    /// Returns `address` if the target has moved away from it.
+    pub fn as_former<'a>(&self, address: &'a HostPort) -> Option<&'a HostPort> {
+        (self.trust.moved_at.is_some() && *address != self.target.address).then_some(address)
+    }
+
+    /// Records whether the most recent result is from a `former` address, before it is applied.
+    pub fn set_former_address(&mut self, former: Option<&HostPort>) {
+        if let Some(address) = former {
+            self.former_address = Some(Box::new(address.clone()));
+            self.last = None;
+            self.mark_changed();
+        } else if self.former_address.take().is_some() {
+            self.timelines().for_each(RowTimeline::forget_success);
+        }
+    }
+
+    /// Returns whether the target had its present address at the time `at`.
+    pub fn had_moved_by(&self, at: Wall) -> bool {
+        self.trust.moved_at <= Some(at)
+    }
+
+    /// Follows the address of the agent's results, and returns whether `update` should be applied.
+    pub fn follow_address(&mut self, at: Wall, update: &RowUpdate<'_>, matcher: &Matcher) -> bool {
+        let former = match update {
+            RowUpdate::Timeline(RowRecord::Result { .. }, sample) => {
+                let name = sample.map_or(&self.target.name, |sample| &sample.target);
+                matcher.address(name).and_then(|address| self.as_former(address))
+            }
+            // This claims nothing about any address, and explains why the row is unknown.
+            RowUpdate::Timeline(RowRecord::Unknown, _) => None,
+            _ => return true,
+        };
+        if self.present.is_none() {
+            self.set_former_address(former);
+        }
+        former.is_none() || !self.had_moved_by(at)
     }
 
     pub fn is_paused(&self) -> bool {
@@ -446,7 +494,7 @@ impl LiveRow {
         if self.last_probe_failed() {
             self.earlier_failure = self.last.take().map(Box::new);
         }
-        self.last = Some(result);
+        self.last = self.former_address.is_none().then_some(result);
         // Force a re-evaluation when a heartbeat target starts or stops waiting for its job's first
         // check-in. The target's state can be unknown both before and after, so the timeline alone
         // may not reveal the change.
@@ -600,6 +648,10 @@ impl LiveRow {
             return None;
         }
         let mut timeline = timeline.clone();
+        let moved_at = self.former_address.as_ref().and(self.trust.moved_at);
+        if let Some(at) = moved_at.filter(|at| *at < stale_at) {
+            timeline.record_unknown(at);
+        }
         if is_stale {
             timeline.mark_stale(stale_at);
         }

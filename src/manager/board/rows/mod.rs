@@ -110,9 +110,8 @@ impl Rows {
                     }
                 };
                 row.role = role;
-                row.trust.set_moved_at(
-                    catalogue.listed(&entry.name).and_then(CatalogueTarget::moved_at),
-                );
+                row.trust.moved_at =
+                    catalogue.listed(&entry.name).and_then(CatalogueTarget::moved_at);
                 row.has_alerts_off = entry.has_alerts_off;
                 row.outage_after = fleet.outage_after(entry.outage_after);
                 self.rows.push(row);
@@ -167,10 +166,12 @@ impl Rows {
         };
         let update = |RowRef { key, .. }: RowRef<'_, RowNo>, at, update: RowUpdate<'_>| {
             let row = &mut self.rows[key];
-            if matches!(update, RowUpdate::Timeline(_, Some(_))) && !row.ignores(at) {
-                result_row = Some(key);
+            if row.follow_address(at, &update, matcher) {
+                if matches!(update, RowUpdate::Timeline(_, Some(_))) && !row.ignores(at) {
+                    result_row = Some(key);
+                }
+                row.apply(at, update, now);
             }
-            row.apply(at, update, now);
             mark_dirty(&mut self.dirty, key, row);
         };
         let restarted_at =

@@ -17,7 +17,7 @@ const CLOCK_TOLERANCE: Duration = Duration::from_secs(3);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct TrustHistory {
     /// When the target got that address. An earlier certificate may have been another server's.
-    moved_at: Option<Wall>,
+    pub(super) moved_at: Option<Wall>,
     /// When the latest certificate was shown, if it is trusted. That counts once a probe succeeds.
     shown_at: Option<Wall>,
     first_trusted_at: Option<Wall>,
@@ -30,10 +30,6 @@ times!(TrustHistory: moved_at, shown_at, first_trusted_at, distrusted_since, ref
 object_fields!(TrustHistory: first_trusted_at, distrusted_since; moved_at, shown_at, refused_since);
 
 impl TrustHistory {
-    pub(super) fn set_moved_at(&mut self, moved_at: Option<Wall>) {
-        self.moved_at = moved_at;
-    }
-
     pub fn was_trusted(&self) -> bool {
         self.first_trusted_at > self.moved_at
     }

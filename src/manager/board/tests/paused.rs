@@ -1,4 +1,4 @@
-//! Tests paused and relocated targets, and the titles in alerts.
+//! Tests paused, moved and relocated targets, and the titles in alerts.
 
 use std::time::Duration;
 
@@ -294,4 +294,100 @@ fn an_outage_continues_across_a_pause_unless_the_target_was_up_afterwards() {
         let spans = if first == "x+" { &[[20, 340]][..] } else { &[[20, 45], [310, 340]] };
         assert_eq!(Vec::from_iter(listed), Vec::from_iter(spans.iter().map(|span| span.map(at))));
     }
+}
+
+impl Play {
+    /// Records that the agent begins to probe `db` at `address`, at the interval of the fleet.
+    fn begin_at(&mut self, second: u64, address: &str) {
+        self.seq += 1;
+        let body = Body::Began {
+            target: name("db"),
+            address: address.parse().unwrap(),
+            interval: self.fleet.targets[0].settings.interval.unwrap_or(Duration::from_secs(10)),
+            resumed: false,
+        };
+        let record = Record { seq: self.seq, at: at(second), body };
+        self.board.record(&name("a"), E, &record, |at| at, at(second));
+    }
+
+    fn move_db(&mut self, second: u64, address: &str) {
+        self.edit(second, |fleet| fleet.targets[0].address = address.parse().unwrap());
+    }
+}
+
+#[test]
+fn a_result_is_not_shown_under_an_address_that_was_not_probed() {
+    for (step, is_new_address_up) in [(10, true), (10, false), (300, true), (300, false)] {
+        let mut play = play();
+        play.edit(0, |fleet| fleet.targets[0].settings.interval = Some(Duration::from_secs(step)));
+        play.begin_at(0, "10.0.0.7:1");
+        play.one(step, "a", "db", true);
+        play.move_db(step + 2, "10.0.0.8:1");
+        assert_eq!(play.verdict(step + 2, "db"), State::Unknown);
+        assert_eq!(play.row(step + 2, "a", "db").at, None);
+
+        // The agent still has the old address. The first of these results was under way.
+        for second in [step + 1, 2 * step] {
+            play.one(second, "a", "db", true);
+            assert_eq!(play.verdict(2 * step, "db"), State::Unknown);
+            assert_eq!(play.row(2 * step, "a", "db").at, None);
+        }
+
+        play.begin_at(2 * step + 1, "10.0.0.8:1");
+        for second in [2 * step + 2, 3 * step, 4 * step] {
+            play.one(second, "a", "db", is_new_address_up);
+            assert_eq!(play.verdict(second, "db") == State::Up, is_new_address_up);
+        }
+        assert_eq!(play.verdict(4 * step, "db") == State::Down, !is_new_address_up);
+    }
+}
+
+#[test]
+fn failures_at_a_former_address_are_not_announced_unless_the_edit_is_undone() {
+    let mut play = play();
+    play.rows(10, "a", "++");
+    play.move_db(15, "10.0.0.8:1");
+    play.rows(20, "a", "x+ x+ x+ x+");
+    assert!(play.announced().iter().all(|text| !text.contains("down")));
+
+    play.move_db(55, "10.0.0.7:1");
+    play.rows(60, "a", "x+ x+ x+");
+    assert_eq!(play.verdict(80, "db"), State::Down);
+}
+
+#[test]
+fn a_restarted_manager_learns_the_former_address_from_the_latest_results() {
+    let mut play = play();
+    play.move_db(15, "10.0.0.8:1");
+    play.board = Board::default();
+    play.show(7_200);
+    play.link("a", 7_200, true);
+    let latest = TargetNow {
+        target: name("db"),
+        address: "10.0.0.7:1".parse().unwrap(),
+        ok: true,
+        at: at(7_200),
+        us: 1_000,
+        since: at(0),
+        failure: None,
+    };
+    play.one(7_200, "a", "db", true);
+    play.board.apply_latest_results(&name("a"), E, play.seq, &[latest], at(7_201));
+    assert_eq!(play.verdict(7_201, "db"), State::Unknown);
+    play.one(7_210, "a", "db", true);
+    assert_eq!(play.verdict(7_210, "db"), State::Unknown);
+}
+
+#[test]
+fn an_outage_continues_at_a_new_address_that_fails_too() {
+    let mut play = play();
+    let mut receiver = receiver(Selection::default());
+    play.rows(10, "a", "++ x+ x+ x+");
+    assert_eq!(play.subject(&mut receiver, 41), "db down");
+    play.move_db(45, "10.0.0.8:1");
+    assert_eq!(play.subject(&mut receiver, 45), "");
+    play.begin_at(46, "10.0.0.8:1");
+    play.rows(50, "a", "x+");
+    assert_eq!(play.verdict(50, "db"), State::Down);
+    assert_eq!(play.subject(&mut receiver, 51), "");
 }
