@@ -27,7 +27,8 @@ pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
 }
 
 /// Sends echo requests to the addresses in round-robin order. Earlier requests stay pending while
-/// later ones are sent, so a late reply still counts.
+/// later ones are sent, so a late reply still counts. The first request to each address is awaited
+/// even beyond the deadline, because `ping` may have been slow to start.
 ///
 /// Returns the first reply, or else the most informative failure. Fails if this host lacks the
 /// resources to run `ping`.
@@ -57,8 +58,11 @@ fn send_echoes(request: ProbeRequest<'_>, attempts: Attempts<'_>) -> Result<Find
         }
 
         let wakes_at = if unsent.peek().is_some() { next_send.min(deadline) } else { deadline };
-        let pause = child_process::poll_interval(now.since(sent_at));
-        clock::sleep(pause.min(wakes_at.since(clock::mono())));
+        clock::sleep(if now < deadline {
+            child_process::poll_interval(now.since(sent_at)).min(wakes_at.since(clock::mono()))
+        } else {
+            child_process::poll_interval(now.since(deadline))
+        });
 
         while let Some((echo, outcome)) = take_finished(&mut pending) {
             let finding = to_finding(target, echo.addr, echo.number, outcome)?;
@@ -73,17 +77,13 @@ fn send_echoes(request: ProbeRequest<'_>, attempts: Attempts<'_>) -> Result<Find
             }
         }
 
-        let is_finished = pending.is_empty() && unsent.peek().is_none();
-        if is_finished || clock::mono() >= deadline {
-            break;
+        let numbers = pending.iter().map(|echo| echo.number);
+        let awaited = numbers.clone().chain(unsent.peek().map(|(_, number)| *number)).min();
+        if awaited.is_none_or(|number| number > 1 && clock::mono() >= deadline) {
+            let failed: Finding = failed.expect("the first request has ended");
+            return Ok(Finding { tries: numbers.fold(failed.tries, u32::max), ..failed });
         }
     }
-
-    for echo in pending {
-        let finding = to_finding(target, echo.addr, echo.number, Ok(EchoOutcome::Lost))?;
-        failed = Some(more_informative(failed, finding));
-    }
-    Ok(failed.expect("the first request is always sent"))
 }
 
 /// Returns the demand of `count` requests that are pending at once.
@@ -111,11 +111,11 @@ fn to_finding(
 ) -> Result<Finding, String> {
     let mut round_trip = None;
     let failure = match outcome {
-        Ok(EchoOutcome::Reply(time)) => {
-            round_trip = Some(time.min(target.timeout));
+        Ok(EchoOutcome::Reply(time)) if time <= target.timeout => {
+            round_trip = Some(time);
             None
         }
-        Ok(EchoOutcome::Lost) => Some(datagram::timed_out(target)),
+        Ok(EchoOutcome::Reply(_) | EchoOutcome::Lost) => Some(datagram::timed_out(target)),
         Ok(EchoOutcome::Unreachable { reason: text, .. }) => {
             Some(Failure { why: FailureKind::Unreachable, text })
         }

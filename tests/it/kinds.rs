@@ -151,12 +151,15 @@ case $* in
 *127.0.0.6) echo "64 bytes from 127.0.0.6: icmp_seq=1 ttl=64 time=2 ms" ;;
 *127.0.0.7) echo "36 bytes from 127.0.0.1: Time to live exceeded" && exec /bin/sleep 600 ;;
 --version) echo "toybox 0.8.9" ;;
-*) exec /bin/sleep 600 ;;
+*127.0.0.8) /bin/sleep 2 && echo "64 bytes from 127.0.0.8: icmp_seq=1 ttl=64 time=1 ms" ;;
+*127.0.0.9) /bin/sleep 2 && echo "1 packets transmitted, 0 received" && exit 1 ;;
+*127.0.0.10) echo "64 bytes from 127.0.0.10: icmp_seq=1 ttl=64 time=700 ms" ;;
+*) echo "PING 127.0.0.4" && exec /bin/sleep 600 ;;
 esac
 "#;
     fs::write(site.path("ping"), script).unwrap();
     fs::set_permissions(site.path("ping"), fs::Permissions::from_mode(0o755)).unwrap();
-    let mut agent = start_agent(&site, &["--allow", "127.0.0.0/29"]);
+    let mut agent = start_agent(&site, &["--allow", "127.0.0.0/28"]);
     let http = http_of(&mut agent);
 
     probe(http, "ping://localhost").has(UP).has("\nprobe_duration_seconds 0.00025\n");
@@ -166,7 +169,11 @@ esac
     probe(http, "ping://127.0.0.2").has(&reason("timeout"));
     probe(http, "ping://127.0.0.3").has(&reason("local"));
     probe(http, "ping://127.0.0.4&module=quick").has(&reason("timeout"));
-    probe(http, "ping://127.0.0.9").has(&reason("local"));
+    // The time that the program takes to start doesn't count, but that of a late reply does.
+    probe(http, "ping://127.0.0.8&module=quick").has(UP);
+    probe(http, "ping://127.0.0.9&module=quick").has(&reason("timeout"));
+    probe(http, "ping://127.0.0.10&module=quick").has(&reason("timeout"));
+    probe(http, "ping://127.0.0.99").has(&reason("local"));
     let arguments = fs::read_to_string(site.path("arguments")).unwrap();
-    assert!(!arguments.contains("localhost") && !arguments.contains("127.0.0.9"), "{arguments}");
+    assert!(!arguments.contains("localhost") && !arguments.contains("127.0.0.99"), "{arguments}");
 }

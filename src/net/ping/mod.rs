@@ -4,6 +4,10 @@
 //! Each invocation sends one echo request. The destination is passed as an IP address, never as a
 //! host name, so no text from a configuration reaches the command line. The program is stopped as
 //! soon as it has printed the answer, because some implementations linger after an ICMP error.
+//!
+//! On a busy host, the program may take longer to start than the request's timeout. A request is
+//! therefore lost only if the program says so, or if the timeout has passed since its first output.
+//! iputils and BusyBox buffer that until they exit, which they do after whole seconds.
 
 mod installed;
 mod output;
@@ -21,9 +25,9 @@ use process::Process;
 pub use routers::find_router;
 use variants::Variant;
 
-/// How long to wait beyond the timeout for the program, whose own timeout begins only once it has
-/// started.
-const EXIT_GRACE: Duration = Duration::from_secs(1);
+/// How long a program may run beyond its timeout before this host counts as overloaded. Some versions
+/// of `ping6` add ten seconds by themselves.
+const DELAY_MAX: Duration = Duration::from_secs(15);
 
 /// One echo request.
 #[derive(Debug, Clone, Copy)]
@@ -62,12 +66,12 @@ pub enum EchoOutcome {
 pub enum PingError {
     /// The program is missing, lacks permission or behaves unexpectedly. The text includes a remedy.
     Unusable(String),
-    /// This host is out of processes, file descriptors or memory.
+    /// This host is out of processes, file descriptors or memory, or too busy to run the program.
     Exhausted(String),
 }
 
-/// Sends one echo request and waits for its outcome. This may block for up to one second beyond the
-/// request's timeout.
+/// Sends one echo request and waits for its outcome. This may block for up to [`DELAY_MAX`] beyond
+/// the request's timeout.
 pub fn echo(request: EchoRequest) -> Result<EchoOutcome, PingError> {
     let started = clock::mono();
     let mut ping = Ping::start(request, 0)?;
@@ -83,7 +87,8 @@ pub fn echo(request: EchoRequest) -> Result<EchoOutcome, PingError> {
 pub struct Ping {
     request: EchoRequest,
     scope_id: u32,
-    deadline: Mono,
+    /// When the timeout ends, once a program has shown that it is running.
+    deadline: Option<Mono>,
     variant: &'static Variant,
     process: Process,
     /// Whether the request has been repeated after an ICMP redirect.
@@ -96,27 +101,29 @@ impl Ping {
     /// `scope_id` selects the interface for a link-local IPv6 address, and is otherwise 0.
     pub fn start(request: EchoRequest, scope_id: u32) -> Result<Ping, PingError> {
         let request = EchoRequest { addr: request.addr.to_canonical(), ..request };
-        let deadline = clock::mono().after(request.timeout);
         let variant = Variant::of(installed::last_known(), request.addr);
         let process = variant.start(&variant.arguments(request, scope_id))?;
-        Ok(Ping { request, scope_id, deadline, variant, process, is_repeated: false })
+        Ok(Ping { request, scope_id, deadline: None, variant, process, is_repeated: false })
     }
 
-    /// Returns the outcome, or `None` if the request is still waiting for a reply. There is an
-    /// outcome one second after the request's timeout at the latest.
+    /// Returns the outcome, or `None` if the request is still waiting for a reply.
     pub fn poll(&mut self) -> Option<Result<EchoOutcome, PingError>> {
-        let is_overdue = clock::mono() >= self.deadline.after(EXIT_GRACE);
-        match self.advance() {
-            Ok(None) if is_overdue => Some(Ok(EchoOutcome::Lost)),
-            result => result.transpose(),
-        }
+        self.advance().transpose()
     }
 
     fn advance(&mut self) -> Result<Option<EchoOutcome>, PingError> {
-        let output = self.process.poll()?;
+        // Read the clock first, so that a reply isn't missed if this thread is held up in between.
+        let is_overdue = self.deadline.is_some_and(|deadline| clock::mono() >= deadline);
+        let output = self.process.poll(self.request.timeout)?;
+        if !output.stdout.is_empty() {
+            self.deadline.get_or_insert(clock::mono().after(self.request.timeout));
+        }
         match (self.variant.parse)(&output, self.request.addr) {
+            Ok(EchoOutcome::Lost) if is_overdue => return Ok(Some(EchoOutcome::Lost)),
             Ok(EchoOutcome::Lost) if output.status == Status::Running => {}
-            Ok(EchoOutcome::Lost) if self.ended_early(&output.stdout) => self.repeat()?,
+            Ok(EchoOutcome::Lost) if self.ended_early(&output.stdout) => {
+                self.repeat(output.elapsed)?
+            }
             Ok(outcome) => return Ok(Some(outcome)),
             Err(text) => {
                 // The program may have rejected its options, because it isn't the one we assumed.
@@ -124,9 +131,10 @@ impl Ping {
                 if std::ptr::eq(variant, self.variant) {
                     return Err(PingError::Unusable(text));
                 }
-                let arguments = variant.arguments(self.remaining_request(), self.scope_id);
+                let arguments = variant.arguments(self.request, self.scope_id);
                 self.process = variant.start(&arguments)?;
                 self.variant = variant;
+                self.deadline = None;
             }
         }
         Ok(None)
@@ -135,23 +143,18 @@ impl Ping {
     /// Returns whether the program took an ICMP redirect for the answer to its only request, and
     /// exited while the reply could still arrive.
     fn ended_early(&self, stdout: &str) -> bool {
-        self.variant.counts_redirects
-            && !self.is_repeated
-            && output::has_icmp_message(stdout)
-            && clock::mono() < self.deadline
+        self.variant.counts_redirects && !self.is_repeated && output::has_icmp_message(stdout)
     }
 
     /// Sends the request again, with options that keep the program running after a redirect. The
-    /// first request doesn't count, since nobody was listening for its reply.
-    fn repeat(&mut self) -> Result<(), PingError> {
-        let arguments = self.variant.lasting_arguments(self.remaining_request(), self.scope_id);
+    /// first request doesn't count, since nobody was listening for its reply. It `took` about as long as
+    /// the program needs to start.
+    fn repeat(&mut self, took: Duration) -> Result<(), PingError> {
+        let arguments = self.variant.lasting_arguments(self.request, self.scope_id);
         self.process = self.variant.start(&arguments)?;
+        self.deadline = Some(clock::mono().after(took + self.request.timeout));
         self.is_repeated = true;
         Ok(())
-    }
-
-    fn remaining_request(&self) -> EchoRequest {
-        EchoRequest { timeout: self.deadline.since(clock::mono()), ..self.request }
     }
 }
 

@@ -4,8 +4,8 @@ use std::io::{self, Read};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use super::PingError;
 use super::output::{Output, Status};
+use super::{DELAY_MAX, PingError};
 use crate::base::error::tidy_os_message;
 use crate::model::Mono;
 use crate::net::dial::is_exhaustion;
@@ -45,9 +45,14 @@ impl Process {
         Ok(process)
     }
 
-    /// Returns what the program has printed so far, without waiting.
-    pub(super) fn poll(&mut self) -> Result<Output, PingError> {
+    /// Returns what the program has printed so far, without waiting. Fails if it is still running long
+    /// after the `timeout` that it was given.
+    pub(super) fn poll(&mut self, timeout: Duration) -> Result<Output, PingError> {
+        let elapsed = clock::mono().since(self.started);
         let status = match self.child.try_wait() {
+            Ok(None) if elapsed > timeout + DELAY_MAX => {
+                return Err(PingError::Exhausted("this host is too busy to run ping".to_string()));
+            }
             Ok(None) => Status::Running,
             Ok(Some(status)) => status.code().map_or(Status::Killed, Status::Exited),
             Err(error) => return Err(PingError::Unusable(format!("wait for ping: {error}"))),
@@ -61,15 +66,15 @@ impl Process {
             stdout: complete_text(&self.stdout, status),
             stderr: complete_text(&self.stderr, status),
             status,
-            elapsed: clock::mono().since(self.started),
+            elapsed,
         })
     }
 
-    /// Returns the output once the program has exited, or as far as it got within `timeout`.
+    /// Returns the output once the program has exited, which it should do within `timeout`.
     pub(super) fn wait(mut self, timeout: Duration) -> Result<Output, PingError> {
         loop {
-            let output = self.poll()?;
-            if output.status != Status::Running || output.elapsed >= timeout {
+            let output = self.poll(timeout)?;
+            if output.status != Status::Running {
                 return Ok(output);
             }
             clock::sleep(child_process::poll_interval(output.elapsed));

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::installed::{IS_LINUX, check_ttl_support};
 use super::process::Process;
-use super::{EXIT_GRACE, EchoOutcome, EchoRequest, PingError, echo, output};
+use super::{EchoOutcome, EchoRequest, PingError, echo, output};
 use crate::model::Mono;
 use crate::sys::clock;
 use crate::sys::threads::lock;
@@ -56,7 +56,7 @@ pub fn find_router(request: EchoRequest) -> Result<EchoOutcome, PingError> {
 fn traceroute(request: EchoRequest) -> Result<EchoOutcome, PingError> {
     let program = if request.addr.is_ipv6() && !IS_LINUX { "traceroute6" } else { "traceroute" };
     let process = Process::start(program, "/usr/sbin/", &traceroute_arguments(request, IS_LINUX))?;
-    let output = process.wait(request.timeout + EXIT_GRACE)?;
+    let output = process.wait(request.timeout)?;
     output::parse_traceroute(&output, request.addr).map_err(PingError::Unusable)
 }
 

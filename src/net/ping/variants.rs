@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::output::{self, Output};
 use super::process::Process;
-use super::{EXIT_GRACE, EchoOutcome, EchoRequest, PingError};
+use super::{EchoOutcome, EchoRequest, PingError};
 use crate::base::units::Family;
 
 /// The longest timeout to pass to `ping`, chosen so that every implementation accepts it. iputils
@@ -147,7 +147,7 @@ impl Variant {
     /// after the reply. It is told to send several requests, so far apart that the caller kills it
     /// before the second.
     pub(super) fn lasting_arguments(&self, request: EchoRequest, scope_id: u32) -> Vec<String> {
-        let interval_s = (request.timeout.min(WAIT_MAX) + EXIT_GRACE).as_secs() + 2;
+        let interval_s = request.timeout.min(WAIT_MAX).as_secs() + 3;
         let mut arguments = vec!["-i".to_string(), interval_s.to_string()];
         arguments.extend(self.arguments_for(MESSAGES_MAX, request, scope_id));
         arguments
