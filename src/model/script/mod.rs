@@ -23,6 +23,8 @@ pub const PATTERNS_MAX: usize = 16;
 pub const TEXT_BYTES_MAX: usize = 4096;
 /// Maximum number of received bytes to buffer while waiting for a match.
 pub const RESPONSE_BYTES_MAX: usize = 64 * 1024;
+/// Maximum number of bytes to search for a text. Beyond that, the target's state is unknown.
+pub const SEARCHED_BYTES_MAX: usize = 16 << 20;
 
 /// A sequence of steps. With an empty script, a probe succeeds as soon as it connects.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -11,8 +11,12 @@ use super::refusal::Alert;
 const HEADER_LEN: usize = 5;
 /// Maximum length of a record's payload: 2^14 bytes plus the encryption overhead.
 const CONTENT_LEN_MAX: usize = (1 << 14) + 256;
-/// Maximum total size of the handshake, alert and other control records on one connection.
-const MESSAGES_LEN_MAX: usize = 64 * 1024;
+/// Maximum length of one handshake message with its header. OpenSSL, and so curl, has the same limit
+/// for a list of certificates or of their issuers.
+const MESSAGE_LEN_MAX: usize = 4 + 100 * 1024;
+/// Maximum total size of the handshake, alert and other control records on one connection. It leaves
+/// space for every message that may be long.
+const MESSAGES_LEN_MAX: usize = 512 * 1024;
 
 /// Minimum size of a read. A single read then usually returns all the records that the server sent
 /// together.
@@ -50,6 +54,9 @@ impl RecordLayer {
     pub fn next(&mut self, stream: &mut impl Read) -> io::Result<Option<(u8, Vec<u8>)>> {
         loop {
             if let Some(message) = self.message() {
+                if message.len() > MESSAGE_LEN_MAX {
+                    return Err(protocol_error("TLS handshake message longer than 100 KiB"));
+                }
                 return Ok(Some((HANDSHAKE, message)));
             }
             let Some((kind, content)) = self.record(stream)? else { return Ok(None) };
@@ -75,7 +82,7 @@ impl RecordLayer {
             }
             self.overhead += HEADER_LEN + content.len();
             if self.overhead > MESSAGES_LEN_MAX {
-                return Err(protocol_error("TLS handshake longer than 64 KiB"));
+                return Err(protocol_error("TLS handshake longer than 512 KiB"));
             }
         }
     }

@@ -3,9 +3,9 @@
 use crate::base::units::{Host, HttpUrl, parse_http_date};
 use crate::model::Wall;
 
-/// Maximum number of cookies, and maximum length of a cookie with its attributes. RFC 6265, section
-/// 6.1, requires at least these limits.
-const COOKIES_MAX: usize = 50;
+/// Maximum number of cookies, and maximum length of a cookie with its attributes. curl has the same
+/// limits.
+const COOKIES_MAX: usize = 150;
 const COOKIE_BYTES_MAX: usize = 4096;
 
 /// A cookie. Each received byte is stored as one `char` (as in Latin-1), because the server must

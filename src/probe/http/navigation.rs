@@ -21,7 +21,8 @@ use crate::net::http::message::Headers;
 use crate::net::http::reply::describe_status;
 use crate::probe::tcp::cert_default::Stakes;
 
-pub(super) const REDIRECTS_MAX: usize = 10;
+/// Maximum number of redirects that are followed. curl has the same limit.
+pub(super) const REDIRECTS_MAX: usize = 50;
 /// Maximum length of a URL in a failure message, which leaves room for the rest of the text.
 const SHOWN_URL_BYTES_MAX: usize = 100;
 /// The headers that are sent unless the check overrides them. They ask for an uncompressed body,
@@ -792,13 +793,13 @@ mod tests {
     }
 
     #[test]
-    fn a_chain_has_at_most_ten_redirects() {
+    fn a_chain_has_at_most_as_many_redirects_as_curl_follows() {
         let target = target("h:80", "", "");
         let mut navigation = Navigation::new(&target, check_of(&target));
-        for step in 1..=REDIRECTS_MAX {
+        for step in 1..=50 {
             assert_eq!(redirect(&mut navigation, 302, &step.to_string()), Next::Follow);
         }
-        let too_many = mismatch("more than 10 redirects at /end".to_string());
+        let too_many = mismatch("more than 50 redirects at /end".to_string());
         assert_eq!(redirect(&mut navigation, 302, "end"), Next::Finish(Err(too_many)));
     }
 

@@ -208,7 +208,7 @@ fn both_sides_change_keys_when_the_server_asks() {
 }
 
 #[test]
-fn handshake_messages_over_64_kib_are_rejected() {
+fn endless_handshake_messages_are_rejected() {
     let (mut session, mut stream, server) = client_of(|served| {
         served.say(b"hello")?;
         assert_eq!(served.heard()?, b"thanks");
@@ -220,9 +220,24 @@ fn handshake_messages_over_64_kib_are_rejected() {
     assert_eq!(session.read(&mut stream).unwrap(), b"hello");
     session.write(&mut stream, b"thanks").unwrap();
     let error = session.read(&mut stream).unwrap_err();
-    assert_eq!(error.to_string(), "TLS handshake longer than 64 KiB");
+    assert_eq!(error.to_string(), "TLS handshake longer than 512 KiB");
     drop(stream);
     server.join().unwrap().unwrap();
+}
+
+#[test]
+fn a_handshake_may_have_several_messages_of_the_size_that_openssl_accepts() {
+    for (len, is_accepted) in [(70_000, true), (102_400, true), (102_401, false)] {
+        let messages = message(11, &vec![0; len]).repeat(2);
+        let records =
+            messages.chunks(1 << 14).flat_map(|part| frame_record([HANDSHAKE, 3, 3], part));
+        let mut stream = Cursor::new(Vec::from_iter(records));
+        let mut layer = RecordLayer::default();
+        let outcome = layer.next(&mut stream).and_then(|_| layer.next(&mut stream));
+        let outcome = outcome.map(|found| found.unwrap().1.len()).map_err(|error| error.kind());
+        let expected = if is_accepted { Ok(4 + len) } else { Err(io::ErrorKind::InvalidData) };
+        assert_eq!(outcome, expected, "{len}");
+    }
 }
 
 #[test]

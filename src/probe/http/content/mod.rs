@@ -15,6 +15,7 @@ use std::io::BufRead;
 use crate::base::json::brief_text;
 use crate::base::units::{format_size, pluralize};
 use crate::model::http::HttpCheck;
+use crate::model::script::SEARCHED_BYTES_MAX;
 use crate::model::{Failure, FailureKind};
 use crate::net::http::exchange::Response;
 use crate::net::http::message::{Framing, Headers, MessageError};
@@ -24,7 +25,6 @@ use charset::{Charset, DECLARATION_BYTES_MAX, Utf8Validator, encode_latin1};
 use html::HtmlSearch;
 use search::StreamSearch;
 
-const SEARCHED_BYTES_MAX: usize = 16 << 20;
 const JSON_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug)]

@@ -9,9 +9,11 @@ use std::fmt::Display;
 
 use crate::base::secret::{RequestPart, redactor_for};
 use crate::base::text::truncate;
-use crate::base::units::format_duration;
+use crate::base::units::{format_duration, format_size};
 use crate::model::script::preset::is_preset_data;
-use crate::model::script::{Expect, RESPONSE_BYTES_MAX, Script, StartTls, Step, escape};
+use crate::model::script::{
+    Expect, RESPONSE_BYTES_MAX, SEARCHED_BYTES_MAX, Script, StartTls, Step, TEXT_BYTES_MAX, escape,
+};
 use crate::model::{Failure, FailureKind, Mono};
 use http_framing::ResponseDecoder;
 
@@ -79,6 +81,8 @@ pub struct ScriptRunner<'s> {
     mid_line: bool,
     /// How many bytes of `response` the current step has already searched.
     searched: usize,
+    /// How many searched bytes have been removed from the middle of a long response.
+    discarded: usize,
     /// Whether the server has closed the connection.
     closed: bool,
 }
@@ -157,10 +161,21 @@ impl<'s> ScriptRunner<'s> {
             let has_more =
                 self.decode_pending() || (input_ended && self.http.flush(&mut self.response));
             if !has_more {
+                self.discard_searched();
                 return self.wait_or_fail(expect, now).map(Some);
             }
         }
         Ok(None)
+    }
+
+    /// Shortens a long response that has been searched. Its start is kept for error messages, and its
+    /// end because a match may begin there.
+    fn discard_searched(&mut self) {
+        let len = self.response.len();
+        if len > RESPONSE_BYTES_MAX && !self.http.may_be_interim() {
+            self.discarded += self.response.drain(TEXT_BYTES_MAX..len - TEXT_BYTES_MAX).len();
+            self.searched = self.response.len();
+        }
     }
 
     /// Decodes pending input. Returns `false` if there was none.
@@ -200,9 +215,9 @@ impl<'s> ScriptRunner<'s> {
     /// failure if a match is no longer possible.
     fn wait_or_fail(&self, expect: &Expect, now: Mono) -> Result<Mono, ScriptError> {
         let response = &self.response;
-        if response.len() >= RESPONSE_BYTES_MAX {
-            let outcome = format!("got {RESPONSE_BYTES_MAX} bytes without it");
-            return Err(self.mismatch(expect, &outcome));
+        if self.discarded + response.len() >= SEARCHED_BYTES_MAX {
+            let outcome = format!("got {} without it", format_size(SEARCHED_BYTES_MAX as u64));
+            return Err(unmet(expect, FailureKind::Unsupported, &outcome));
         }
 
         let may_still_match = response.is_empty()

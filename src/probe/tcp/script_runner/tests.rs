@@ -166,13 +166,22 @@ fn timeout_mismatch_and_close_give_different_errors() {
 }
 
 #[test]
-fn received_bytes_are_limited_and_escaped_in_errors() {
-    let flood = "x".repeat(RESPONSE_BYTES_MAX);
+fn a_long_response_is_searched_until_a_limit_leaves_the_result_unknown() {
+    let steps = vec![Step::Expect(expect(&["yes"]))];
+    let filler = "x".repeat(100_000) + "y";
+    let after = |count: usize, last: &str| {
+        let mut arrives = vec![(filler.as_str(), 1); count];
+        arrives.push((last, 2));
+        verdict(steps.clone(), &arrives)
+    };
+    assert_eq!(after(3, "es"), "done");
+    assert!(after(3, "<end>").starts_with("mismatch: expected \"yes\", got \"xxx"));
+    assert_eq!(after(170, "es"), "unsupported: expected \"yes\", got 16MiB without it");
+}
+
+#[test]
+fn received_bytes_are_escaped_in_errors() {
     let steps = vec![Step::Expect(expect(&["y"]))];
-    assert_eq!(
-        verdict(steps.clone(), &[(flood.as_str(), 1)]),
-        "mismatch: expected \"y\", got 65536 bytes without it"
-    );
     let shown = verdict(steps, &[("\u{1b}[2J\r\n", 1), ("<end>", 2)]);
     assert_eq!(
         shown,
