@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use crate::base::error::Result;
+use crate::base::hint;
 use crate::base::json::{Object, document};
 use crate::base::sort::CompactSort;
 use crate::base::text::table::table;
@@ -23,7 +24,7 @@ use crate::base::units::format_count;
 use crate::config::PATTERNS_MAX;
 use crate::link::protocol::EpochRange;
 use crate::manager::command::args::{self, DATA, JSON};
-use crate::manager::history::archiver::{DamagedDay, damaged_days};
+use crate::manager::history::archiver::{DamagedDay, damaged_days, loss_marker};
 use crate::manager::store::agent_state::{self, AgentState};
 use crate::manager::store::replay;
 use crate::manager::store::run_log::{self, KnownRun, Mark, Runs};
@@ -45,8 +46,8 @@ Agents number their records, so that a loss can be detected. The columns count:
   DROPPED     records replaced by a gap record, which gives the reason
   MISSING     records that were stored, but are now lost or damaged
   TO FETCH    records that only the agent has so far
-Damaged days of the archive are listed. The exit code is 1 if any record is
-missing or stored twice, or if no records remain to rebuild such a day.
+Damaged and missing days of the archive are listed. The exit code is 1 if any
+record is missing or stored twice, or if such a day can't be rebuilt.
 A PATTERN, as in silence, selects the agents that probe the matching targets.",
     positionals_max: PATTERNS_MAX,
 };
@@ -338,11 +339,12 @@ impl Audit {
                 "a running manager rebuilds it from the records within an hour".to_string()
             } else {
                 format!(
-                    "its records are gone, so restore {} from a backup, or delete it",
-                    path.display()
+                    "its records are gone, so restore {} from a backup, or accept the loss with: touch {}",
+                    path.display(),
+                    hint::quote(&loss_marker(path).to_string_lossy())
                 )
             };
-            out += &format!("{agent}: the archived day {date} is damaged; {remedy}\n");
+            out += &format!("{agent}: the archived day {date} is damaged or missing; {remedy}\n");
         }
         if self.ok() && !self.is_ok_with(days) {
             return out + "NOT OK: the archive is damaged\n";

@@ -55,7 +55,7 @@ The report covers every target, group and tag, or those that match a PATTERN
   MTTR      mean duration of the outages that have ended
 GOAL says whether each target and group met its goal.
 TIME divides each target's time into up, down, excluded and not measured.
-FAILED PROBES lists targets that had failures but no outage.
+FAILED PROBES counts the probes that failed outside outages.
 SITE shows how long each agent's line, LAN, host or process was down.
 A narrow terminal leaves out P99, MTTR, MAX and PROBES; a pipe gets them all.
 --json adds the results of each agent.

@@ -48,6 +48,9 @@ pub struct ProbeCounts {
     pub probes: u64,
     /// The number of probes whose timestamp is estimated because the agent's clock was wrong.
     pub estimated: u64,
+    /// The number of probes that failed while their agent saw the target as down. The archive doesn't
+    /// store it, so it is an estimate for archived days.
+    pub outage_failures: u64,
     /// The latencies of successful probes.
     pub latencies: Histogram,
     /// The number of successful results that have no latency, such as heartbeat check-ins.
@@ -70,12 +73,17 @@ impl ResultAccumulator for ProbeCounts {
     fn add_loss(&mut self, loss: Ratio) {
         self.loss = [self.loss, loss].into_iter().sum();
     }
+
+    fn add_outage_failures(&mut self, count: u64) {
+        self.outage_failures += count;
+    }
 }
 
 impl ProbeCounts {
     pub(super) fn merge(&mut self, other: &ProbeCounts) {
         self.probes += other.probes;
         self.estimated += other.estimated;
+        self.outage_failures += other.outage_failures;
         self.latencies.merge(&other.latencies);
         self.untimed += other.untimed;
         self.loss = [self.loss, other.loss].into_iter().sum();
@@ -85,7 +93,7 @@ impl ProbeCounts {
         self.latencies.count() + self.untimed
     }
 
-    pub(super) fn failed(&self) -> u64 {
+    pub fn failed(&self) -> u64 {
         self.probes - self.succeeded()
     }
 

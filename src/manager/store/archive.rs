@@ -36,6 +36,11 @@ impl Day {
         Span { from: Wall(self.0 * DAY_MS), until: Wall((self.0 + 1) * DAY_MS) }
     }
 
+    /// Returns the days from that of the start of `span` to that of its end.
+    pub fn all_in(span: Span) -> impl Iterator<Item = Day> {
+        (Day::of(span.from).0..=Day::of(span.until).0).map(Day)
+    }
+
     pub fn date(self) -> String {
         timestamp(self.span().from).split('T').take(1).collect()
     }
@@ -119,7 +124,7 @@ impl ArchiveDir {
         let wanted = Span { from: self.expired_until(), until: now.offset_by(1) };
         let mut lacking = Spans::default();
         for period in segment.periods().into_iter().filter_map(|period| period.overlap(wanted)) {
-            for day in (Day::of(period.from).0..=Day::of(period.until).0).map(Day) {
+            for day in Day::all_in(period) {
                 let header = self.header_line(day).and_then(|line| parse_line::<Delivered>(&line));
                 let mut runs = header.into_iter().flat_map(|header| header.runs);
                 let from = match runs.find(|run| run.epoch == segment.epoch) {
@@ -210,8 +215,11 @@ impl ArchiveStore {
 
     /// Deletes a day for good, to free its space.
     pub fn expire(&self, dir: &ArchiveDir, day: Day, now: Wall) -> Result<()> {
+        let until = day.span().until.min(now).max(dir.expired_until());
+        // Save first, or an audit could take the day for lost. On a full disk, that only works afterwards.
+        let saved = dir.expiry_file().save(&until);
         self.remove(dir, day)?;
-        dir.expiry_file().save(&day.span().until.min(now).max(dir.expired_until()))
+        saved.or_else(|_| dir.expiry_file().save(&until))
     }
 
     pub fn remove_all(&self, dir: &ArchiveDir) -> Result<()> {

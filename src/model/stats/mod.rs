@@ -190,6 +190,9 @@ pub trait ResultAccumulator: Default {
 
     /// Records how many of a probe's connections or requests were affected by packet loss.
     fn add_loss(&mut self, _loss: Ratio) {}
+
+    /// Records that `count` of the failed probes belong to an outage.
+    fn add_outage_failures(&mut self, _count: u64) {}
 }
 
 /// A ratio, stored as `(part, total)`. Conversions round down, so it shows as 100% only if `part`

@@ -50,6 +50,7 @@ impl Slice {
         let counts = ProbeCounts {
             probes,
             estimated: scale(all.estimated),
+            outage_failures: 0,
             untimed: drawn[1],
             latencies: Histogram::from_buckets(first, &drawn[2..], all.latencies.extremes()),
             loss: Ratio(scale(all.loss.0), scale(all.loss.1)),

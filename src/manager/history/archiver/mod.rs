@@ -20,11 +20,12 @@ use crate::base::error::Result;
 use crate::fleet::{Catalogue, Fleet};
 use crate::manager::runtime::Core;
 use crate::manager::store::archive::{ArchiveStore, Day};
-use crate::manager::store::replay;
+use crate::manager::store::{inventory, replay};
 use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
 use crate::model::{Id, Name, Wall};
-use crate::sys::clock;
 use crate::sys::threads::{self, STACK_BYTES};
+use crate::sys::{clock, files};
 
 const DAY: Duration = Duration::from_secs(86_400);
 /// The longest time between two passes.
@@ -122,7 +123,7 @@ fn update(core: &Core, fleet: &Arc<Fleet>, duties: Duties) {
     }
 }
 
-/// An archived day that can't be read.
+/// An archived day that can't be read, or is missing.
 pub struct DamagedDay {
     pub agent: Name,
     pub date: String,
@@ -131,16 +132,24 @@ pub struct DamagedDay {
     pub can_rebuild: bool,
 }
 
-/// Reads the archives of the agents that `is_selected` accepts, and returns their damaged days.
+/// Returns the path of the file with which a user accepts the loss of the day in `path`.
+pub fn loss_marker(path: &Path) -> PathBuf {
+    path.with_extension("lost")
+}
+
+/// Reads the archives of the agents that `is_selected` accepts, and returns their damaged and missing
+/// days, unless their loss has been accepted.
 pub fn damaged_days(data: &Path, is_selected: &dyn Fn(&Name) -> bool) -> Result<Vec<DamagedDay>> {
     let catalogue = Catalogue::default();
     let mut damaged = Vec::new();
     for (agent, id) in histories(data, &catalogue)?.iter().filter(|(agent, _)| is_selected(agent)) {
         let history = StoredHistory::open(data, agent, *id)?;
         let recorded = history.evidence(&catalogue)?.inventory.described(None);
-        for &day in
-            history.days.iter().filter(|day| ArchivedDay::is_damaged(&history.archive, **day))
-        {
+        let mut days = missing_days(&history)?;
+        days.extend(
+            history.days.iter().filter(|day| ArchivedDay::is_damaged(&history.archive, **day)),
+        );
+        for day in days {
             damaged.push(DamagedDay {
                 agent: agent.clone(),
                 date: day.date(),
@@ -150,7 +159,42 @@ pub fn damaged_days(data: &Path, is_selected: &dyn Fn(&Name) -> bool) -> Result<
             });
         }
     }
+    damaged.retain(|day| !files::exists(&loss_marker(&day.path)));
     Ok(damaged)
+}
+
+/// Returns the days whose records are deleted, and whose files have disappeared other than by retention.
+/// That includes a day that has since been rebuilt from a part of its records.
+///
+/// A history may have begun late or paused, so a gap counts only if the header of another day shows
+/// that there were records in it or on both sides.
+fn missing_days(history: &StoredHistory<'_>) -> Result<BTreeSet<Day>> {
+    let archive = &history.archive;
+    // A running manager accounts for records before it deletes them, so look at the records first.
+    let until = history.retained_since()?.unwrap_or_default();
+    let mut filed = Spans::default();
+    let mut recorded = Spans::default();
+    for day in archive.days()? {
+        let header = Header::read_file(archive, day);
+        filed.insert(header.as_ref().map_or(day.span(), |header| header.span));
+        if let Some(extent) = header.and_then(|header| header.sources.extent()) {
+            recorded.insert(extent);
+        }
+    }
+
+    let deleted = Span { from: archive.expired_until(), until };
+    let expected = recorded.iter().reduce(Span::hull).and_then(|all| all.overlap(deleted));
+    let never_archived = archive.never_archived();
+    let mut missing = BTreeSet::new();
+    for gap in Spans::new(Vec::from_iter(expected)).without(&filed).iter() {
+        if recorded.within(gap).next().is_some()
+            && gap.until.since(gap.from) <= inventory::PAUSE_MAX
+        {
+            missing.extend(Day::all_in(Span { until: gap.until.offset_by(-1), ..gap }));
+        }
+    }
+    missing.retain(|day| never_archived.within(day.span()).next().is_none());
+    Ok(missing)
 }
 
 /// What a pass has done to a day.
@@ -260,7 +304,7 @@ impl Pass<'_> {
 
         let mut recorded = BTreeSet::new();
         for span in evidence.inventory.described(replaced_at).iter() {
-            recorded.extend((Day::of(span.from).0..=Day::of(span.until).0).map(Day));
+            recorded.extend(Day::all_in(span));
         }
         Ok(Some(Progress { recorded, settled_until: delivered_until.min(self.now) }))
     }

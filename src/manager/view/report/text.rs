@@ -281,15 +281,15 @@ impl Report {
         fitted_table(["TIME", "UP", "DOWN", "EXCLUDED", "UNOBSERVED", "WHY"], rows, &[], width)
     }
 
-    /// Lists the targets that lost many packets, or had failed probes but no outage.
+    /// Lists the targets that lost many packets, or had failed probes outside outages.
     fn failed_probes_table(&self, width: usize) -> String {
         let mut rows = Vec::new();
         for row in self.rows() {
-            let ReportStats { counted, uptime, heartbeat_polls, .. } = &row.part.stats;
-            let answered = Ratio(counted.succeeded(), counted.probes);
-            let failed = counted.probes - counted.succeeded();
+            let ReportStats { counted, heartbeat_polls, .. } = &row.part.stats;
+            let failed = counted.failed().saturating_sub(counted.outage_failures);
+            let answered = Ratio(counted.succeeded(), counted.succeeded() + failed);
             let is_lossy = counted.loss.hundredths() >= Some(LOSS_LISTED_MIN);
-            if (is_lossy || (failed > 0 && uptime.down_ms == 0)) && *heartbeat_polls == 0 {
+            if (is_lossy || failed > 0) && *heartbeat_polls == 0 {
                 rows.push([
                     self.row_title(row),
                     format_count(failed),

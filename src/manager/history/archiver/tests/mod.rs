@@ -27,6 +27,7 @@ use crate::manager::store::replay::tests::made::{self, name};
 use crate::manager::view::web::simulated::look;
 use crate::model::record::Body;
 use crate::model::stats::charts::Series;
+use crate::model::{Failure, FailureKind};
 use crate::sys::clock::simulated as time;
 use crate::sys::journal::{Depth, Index, compact};
 use world::{AGENTS, DAYS, END, HOUR, START, World, hours};
@@ -543,6 +544,72 @@ fn the_audit_finds_a_damaged_day_and_whether_its_records_remain() {
     assert_eq!(found("cellar"), []);
     data.delete_records(hours(0, 40).until);
     assert_eq!(found("attic"), [(second, false), (third, true)]);
+}
+
+#[test]
+fn the_audit_finds_deleted_days_unless_retention_or_the_user_gave_them_up() {
+    // The records reach back into the third day.
+    for (deleted, expected) in [
+        (&[][..], &[][..]),
+        (&[0], &[0]),
+        (&[1], &[1]),
+        (&[1, 2], &[1, 2]),
+        (&[2, 3], &[2]),
+        (&[3], &[]),
+    ] {
+        let data = Data::new(&World::calm(), None);
+        data.archive();
+        data.delete_records(hours(0, 64).until);
+        let found = || {
+            let days = damaged_days(data.path(), &|_| true).unwrap();
+            Vec::from_iter(days.into_iter().map(|day| (day.path, day.can_rebuild)))
+        };
+        let lost =
+            |days: &[u64]| Vec::from_iter(days.iter().map(|day| (data.file(Id(1), *day), false)));
+        for day in deleted {
+            fs::remove_file(data.file(Id(1), *day)).unwrap();
+        }
+        assert_eq!(found(), lost(expected), "{deleted:?}");
+        // A day that is rebuilt from a part of its records stays incomplete.
+        data.archive();
+        assert_eq!(found(), lost(expected), "{deleted:?}");
+
+        for day in expected {
+            fs::write(data.file(Id(1), *day).with_extension("lost"), "").unwrap();
+        }
+        assert_eq!(found(), [], "{deleted:?}");
+        let dir = ArchiveDir::new(data.path(), Id(2));
+        for day in dir.days().unwrap() {
+            ArchiveStore::default().expire(&dir, day, END).unwrap();
+            assert_eq!(found(), [], "{deleted:?}");
+        }
+    }
+}
+
+#[test]
+fn the_archive_tells_the_failures_in_outages_from_the_others() {
+    let mut world = World::calm();
+    let results = world.runs[0].records.iter_mut().filter_map(|(_, body)| match body {
+        Body::Result(sample) if sample.target.as_str() == "gate" => Some(sample),
+        _ => None,
+    });
+    for (index, sample) in results.enumerate() {
+        if (100..130).contains(&index) || (330..335).contains(&index) || index % 40 == 20 {
+            let why = FailureKind::Refused;
+            sample.failure = Some(Failure { why, text: "refused".to_string() });
+        }
+    }
+    let data = Data::new(&world, None);
+    let table = || {
+        let text = data.report(hours(0, 72), &Selection::default()).text(usize::MAX);
+        let (_, table) = text.split_once("FAILED PROBES")?;
+        Some(table.split_once("\n\n").map_or(table, |(table, _)| table).to_string())
+    };
+    let from_records = table().unwrap();
+    assert!(from_records.split_whitespace().any(|word| word == "8"), "{from_records}");
+    data.archive();
+    data.delete_records(hours(0, 64).until);
+    assert_eq!(table(), Some(from_records));
 }
 
 #[test]

@@ -184,3 +184,23 @@ fn the_operators_text_starts_with_the_outages_and_folds_short_lived_targets() {
         &["\nwbe (removed) "],
     );
 }
+
+#[test]
+fn the_text_lists_the_probes_that_failed_outside_outages() {
+    for (singles, expected) in [(0, None), (4, Some("4"))] {
+        let data = tempfile::tempdir().unwrap();
+        let mut results = history(data.path(), 7, "attic");
+        probe(&mut results, 1_200, 900, true);
+        probe(&mut results, 900, 800, false);
+        for (index, from) in [800, 700, 600, 500, 400, 300, 200, 100].into_iter().enumerate() {
+            probe(&mut results, from, from - 50, true);
+            probe(&mut results, from - 50, from - 60, index >= singles);
+            probe(&mut results, from - 60, from - 100, true);
+        }
+        let keys = r#""targets":[{"name":"web","address":"w:80","down_after":3}]"#.to_string();
+        let text = whole(data.path(), &fleet_after(&[(2_000, keys)])).text(usize::MAX);
+        let table = text.split_once("FAILED PROBES").map(|(_, table)| table);
+        let count = table.and_then(|table| table.lines().nth(1)?.split_whitespace().nth(1));
+        assert_eq!(count, expected, "{text}");
+    }
+}

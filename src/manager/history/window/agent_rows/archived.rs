@@ -7,9 +7,9 @@ use crate::base::sort::CompactSort;
 use crate::fleet::CatalogueTarget;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::row::RowTimeline;
-use crate::manager::evaluate::timeline::keep_latest;
+use crate::manager::evaluate::timeline::{keep_latest, periods_in};
 use crate::manager::history::archive::day::ArchivedDay;
-use crate::manager::history::archive::figures::Figures;
+use crate::manager::history::archive::figures::{Figures, Slice};
 use crate::manager::history::archive::row::{CheckIn, DayRow, PackedChanges};
 use crate::manager::history::scope::Scope;
 use crate::manager::history::statistics::Statistics;
@@ -68,7 +68,8 @@ impl<C: Statistics> AgentReplay<C> {
             if let Some(figures) = &stored.figures {
                 let counted =
                     Spans::new(counted.within(scope.window).collect()).without(&forgotten);
-                row.add_figures(scope, target, figures, counted, now);
+                let down = periods_in(&stored.changes.0, &[State::Down]);
+                row.add_figures(scope, target, figures, counted, &down, now);
             }
             stored.causes.retain(|(at, _)| {
                 valid.contains(*at) || (*at < span.from && !follows_day && !forgotten.contains(*at))
@@ -159,6 +160,7 @@ impl<C: Statistics> HistoricalRow<C> {
         target: &CatalogueTarget,
         figures: &Figures,
         counted: Spans,
+        down: &Spans,
         now: Wall,
     ) {
         if let Some(recorder) = &mut self.recorder {
@@ -177,6 +179,12 @@ impl<C: Statistics> HistoricalRow<C> {
             } else if !periods.is_empty() {
                 figures.visit_slices(&periods, &mut |slice| {
                     self.counts_mut(group).add_sum(slice.span, &slice.counts, now)
+                });
+            }
+            if !down.is_empty() {
+                figures.visit_slices(&periods, &mut |slice| {
+                    let count = outage_failures(slice, down, target);
+                    self.counts_mut(group).add_outage_failures(count);
                 });
             }
         }
@@ -233,5 +241,17 @@ impl<C: Statistics> HistoricalRow<C> {
                 .collect(),
             figures: recorder.figures.finish(),
         }
+    }
+}
+
+/// Estimates how many failures of `slice` belong to the outages in `down`. A slice ends when an outage
+/// is confirmed, so the failures that led up to that are at the end of the previous one.
+fn outage_failures(Slice { span, counts }: &Slice, down: &Spans, target: &CatalogueTarget) -> u64 {
+    if down.contains(span.from) {
+        counts.failed()
+    } else if down.contains(span.until) {
+        counts.failed().min(u64::from(target.rules.at(span.until).down_after) - 1)
+    } else {
+        0
     }
 }

@@ -64,6 +64,8 @@ pub struct HistoricalRow<C> {
     pub(super) check_ins: Vec<(Wall, JobRun)>,
     /// The probe statistics for each group that the target was in.
     counts: Vec<(Option<Name>, C)>,
+    /// The number of counted failures in a row that are too few for an outage so far.
+    undecided_failures: u64,
     archived: Option<Box<ArchivedTimeline>>,
     /// Present while a day is being archived.
     recorder: Option<Box<RowRecorder>>,
@@ -263,9 +265,12 @@ fn row_updater<'w, C: ResultAccumulator>(
                     let counts = row.counts_mut(group);
                     counts.add(at, now, answered_us, is_estimate);
                     counts.add_loss(loss);
+                    row.undecided_failures += u64::from(answered_us.is_none());
                 }
             }
         }
+
+        row.classify_failures(record, target, at);
 
         let Some(sample) = sample else { return };
         let blames_network = sample.network == Some(false) || sample.is_unresponsive();
@@ -333,10 +338,24 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         group: Option<&Name>,
         is_excluded: bool,
     ) -> Option<&mut ProbeCounts> {
+        let is_down = self.is_down();
         let recorder = self.recorder.as_mut()?;
-        let is_down = matches!(self.timeline.decided(), Some((State::Down, _)));
         let circumstances = Circumstances { group: group.cloned(), is_excluded, is_down };
         Some(recorder.counts_at(at, circumstances, stale_after(self.timeline.interval)))
+    }
+
+    /// Attributes the latest failures to an outage once they have led to one.
+    fn classify_failures(&mut self, record: RowRecord, target: &CatalogueTarget, at: Wall) {
+        if !matches!(record, RowRecord::Result { answered_us: None, .. }) {
+            self.undecided_failures = 0;
+        } else if self.undecided_failures > 0 && self.is_down() {
+            let count = std::mem::take(&mut self.undecided_failures);
+            self.counts_mut(target.group_at(at)).add_outage_failures(count);
+        }
+    }
+
+    fn is_down(&self) -> bool {
+        matches!(self.timeline.decided(), Some((State::Down, _)))
     }
 
     fn set_certificate(&mut self, at: Wall, certificate: Option<&Certificate>) {
