@@ -16,9 +16,7 @@ use crate::config::{Exchange, MODULE_DEFAULT, MODULE_TIMEOUT_MAX, ProbeModule};
 use crate::model::budget::{Cost, Resource};
 use crate::model::metrics::{self, Exposition, PHASES, seconds, tls_metrics};
 use crate::model::record::phase_keys;
-use crate::model::{
-    CheckKind, FailureKind, ProbeSettings, Sample, Target, TargetAddress, Wall, Want,
-};
+use crate::model::{FailureKind, ProbeSettings, Sample, Target, TargetAddress, Wall, Want};
 use crate::net::http::access::Access;
 use crate::net::http::reply::Reply;
 use crate::net::http::request::{Request, method_not_allowed};
@@ -26,8 +24,8 @@ use crate::net::http::server::{self, Answer};
 use crate::net::resolve::Resolver;
 use crate::net::tls;
 use crate::probe::allowance::Allowance;
-use crate::probe::tcp::{self, OpenConnection};
-use crate::probe::{self, ProbeRequest};
+use crate::probe::tcp::OpenConnection;
+use crate::probe::{ProbeRequest, probe_once};
 use crate::sys::files::write_process_metrics;
 use crate::sys::{budget, clock, environment};
 
@@ -145,20 +143,6 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
         connection.allow_greeting().close(target.timeout);
     }
     Ok(Reply::new(metrics::CONTENT_TYPE, text))
-}
-
-/// Probes the target at its current addresses. Returns the result and the probe's last connection,
-/// if any, which is still open.
-fn probe_once(request: ProbeRequest<'_>) -> Result<(Sample, Option<OpenConnection>), String> {
-    let ProbeRequest { resolver, reach, target, retries, due, .. } = request;
-    match &target.kind {
-        CheckKind::Tcp => tcp::probe_once(resolver, reach, target, retries, due),
-        CheckKind::Http(check) => {
-            let (outcome, connection) = probe::http::probe_once(request, check)?;
-            Ok((outcome.sample, connection))
-        }
-        _ => Ok((probe::run(request)?.sample, None)),
-    }
 }
 
 fn scraper_timeout(request: &Request) -> Result<Option<Duration>, Reply> {

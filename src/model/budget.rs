@@ -96,7 +96,8 @@ pub enum Class {
     OnDemand,
     /// A finished probe's connection that still has to end its session, for example with `QUIT`.
     Goodbye,
-    /// A finished probe's connection that only waits for the server to close.
+    /// A finished probe's connection that only waits for the server to close, or a try of another
+    /// of a name's addresses. Both are dispensable.
     Draining,
 }
 

@@ -52,7 +52,7 @@ pub(crate) use name::{ByName, NameInterner, QuickHash};
 pub(crate) use path::{DOUBT_NETWORKS_MAX, Doubt, Router, RouterState, network_of};
 pub(crate) use path::{PathEvidence, PathFault, PathState};
 pub(crate) use rules::{CERT_DAYS_DEFAULT, DownWhen, MonitoredTarget, Rules, Until, Versioned};
-pub use sample::{Failure, FailureKind, Phases, Sample};
+pub use sample::{Failure, FailureKind, Phases, Sample, ServerFailure};
 pub(crate) use sample::{INITIAL_RTO_US, Measurement};
 pub(crate) use target::RECOVERY_INTERVAL;
 pub(crate) use target::SettingsInterner;

@@ -2,7 +2,8 @@
 
 use std::net::SocketAddr;
 
-use super::{FailureDetail, Name, Tls, Wall};
+use super::{FailureDetail, Name, TEXT_LEN_MAX, Tls, Wall};
+use crate::base::json::object_fields;
 use crate::base::keyword::words;
 
 words! {
@@ -67,9 +68,24 @@ pub struct Sample {
     /// Another address of the target that was tried first but did not respond quickly. The time
     /// spent waiting for it is not included in the probe's duration (`us`).
     pub slow_addr: Option<Box<SocketAddr>>,
+    /// What another address of the name has answered since the previous probe, if that was wrong.
+    pub other_server: Option<Box<ServerFailure>>,
     /// Details of the TLS handshake, if there was one.
     pub tls: Option<Box<Tls>>,
 }
+
+/// A wrong answer from an address other than the one at which a target is probed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ServerFailure {
+    /// The number of consecutive tries that have failed there. The agent counts them, because at a long
+    /// interval they span more history than a manager reads at startup.
+    pub count: u64,
+    pub why: FailureKind,
+    /// The message, which names the address.
+    pub text: String,
+}
+
+object_fields!(ServerFailure: count, why, text <= TEXT_LEN_MAX);
 
 /// Duration of each phase of a probe, in microseconds. Phases that were not reached are `None`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -130,6 +146,7 @@ impl Sample {
             late_us: 0,
             addr: None,
             slow_addr: None,
+            other_server: None,
             tls: None,
         }
     }
@@ -167,8 +184,17 @@ impl Sample {
 
     /// Returns whether the target is a heartbeat that has not received its first check-in yet.
     pub(crate) fn is_waiting(&self) -> bool {
-        let Some(Failure { why, text }) = &self.failure else { return false };
-        FailureDetail::decode(*why, text) == Some(FailureDetail::Waiting)
+        self.detail() == Some(FailureDetail::Waiting)
+    }
+
+    fn detail(&self) -> Option<FailureDetail> {
+        let Failure { why, text } = self.failure.as_ref()?;
+        FailureDetail::decode(*why, text)
+    }
+
+    /// Returns whether the server has answered `429 Too Many Requests`.
+    pub(crate) fn is_rate_limited(&self) -> bool {
+        self.detail() == Some(FailureDetail::HttpStatus(429))
     }
 
     /// Returns whether the lookup of the target's host name got no response from any name server.

@@ -28,6 +28,7 @@ pub const POWER_CUT_OR_REBOOT: &str = "power cut or reboot";
 pub const POOR: &str = "poor";
 /// What good news adds while short outages continue.
 pub const STILL_UNSTABLE: &str = "still unstable";
+pub const BROKEN_SERVER: &str = "one of its servers has been failing";
 pub const NAMES_RESOLVE_AGAIN: &str = "name resolution works again";
 pub const SILENCED: &str = "silenced";
 /// Describes the targets that are silenced, off, paused or in maintenance.

@@ -19,6 +19,7 @@ use crate::model::{CheckKind, Mono, Sample, TEXT_LEN_MAX, Target, micros};
 use crate::net::resolve::Resolver;
 use crate::sys::clock;
 use allowance::Allowance;
+use tcp::OpenConnection;
 
 /// Everything that a check of any kind needs for one probe.
 #[derive(Clone, Copy)]
@@ -75,11 +76,36 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
         CheckKind::Cron(cron) => heartbeat::run(request, cron.secret_hash),
     };
 
-    if let Some(failure) = &mut sample.failure {
-        let len = truncate(&failure.text, TEXT_LEN_MAX).len();
-        failure.text.truncate(len);
-    }
+    complete_message(&mut sample, request);
     Ok(ProbeOutcome { sample, note })
+}
+
+/// Probes the target at its current addresses. Returns the result and the probe's last connection,
+/// if any, which is still open.
+pub(crate) fn probe_once(
+    request: ProbeRequest<'_>,
+) -> Result<(Sample, Option<OpenConnection>), String> {
+    let ProbeRequest { resolver, reach, target, retries, due, .. } = request;
+    match &target.kind {
+        CheckKind::Tcp => tcp::probe_once(resolver, reach, target, retries, due),
+        CheckKind::Http(check) => {
+            let (outcome, connection) = http::probe_once(request, check)?;
+            Ok((outcome.sample, connection))
+        }
+        _ => Ok((run(request)?.sample, None)),
+    }
+}
+
+/// Fits a failure's message into a record. If the name has several addresses, adds the one that was probed.
+#[inline(never)]
+pub(crate) fn complete_message(sample: &mut Sample, request: ProbeRequest<'_>) {
+    let Some(failure) = &mut sample.failure else { return };
+    let has_several = request.resolver.address_count(&request.target.address) > Some(1);
+    let suffix = match sample.addr.as_ref().map(|addr| addr.ip().to_string()) {
+        Some(ip) if has_several && !failure.text.contains(&ip) => format!(" (probed at {ip})"),
+        _ => String::new(),
+    };
+    failure.text = truncate(&failure.text, TEXT_LEN_MAX - suffix.len()).to_string() + &suffix;
 }
 
 /// Returns a blank sample (no failure and no attempts yet) for a probe that was due at `due` and

@@ -151,6 +151,7 @@ pub fn sample(target: &Name, at: Wall, seq: u64) -> Sample {
         late_us: 0,
         network: None,
         slow_addr: None,
+        other_server: None,
         addr: None,
         tls: None,
     }

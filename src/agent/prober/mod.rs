@@ -12,6 +12,7 @@
 mod checkpoint;
 mod heartbeats;
 mod line;
+mod other_servers;
 mod own_address;
 mod reference_pings;
 mod route;
@@ -293,21 +294,13 @@ impl Prober {
             if self.confinement.forbids(&job.target) {
                 continue;
             }
-            let request = ProbeRequest {
-                resolver: &self.resolver,
-                reach: &self.reach,
-                heartbeats: &self.heartbeats,
-                allowance: &allowance,
-                target: &job.target,
-                retries: job.retries,
-                due: job.due,
-                is_first: job.is_first,
-            };
+            let request = self.request(&job, &allowance);
             match probe::run(request) {
-                Ok(ProbeOutcome { sample, note }) => {
+                Ok(ProbeOutcome { mut sample, note }) => {
                     if sample.ok() {
                         self.record_note(&job, &sample, note.as_deref());
                     }
+                    let usual = self.follow_tries(&job, &mut sample);
                     let demand = allowance.needed();
                     // Release the resources first, because saving the result may block.
                     drop(allowance);
@@ -315,6 +308,9 @@ impl Prober {
                         lock(&self.pool).schedule.record_demand(&job, demand);
                     }
                     self.handle_result(&job, sample);
+                    if let Some(usual) = usual {
+                        self.try_other_server(&job, usual);
+                    }
                 }
                 Err(text) => match allowance.shortage() {
                     Some(resource) => self.retry(&job, allowance.needed(), resource),
@@ -322,6 +318,19 @@ impl Prober {
                 },
             }
             self.follow_up_heartbeat(&job);
+        }
+    }
+
+    fn request<'a>(&'a self, job: &'a Job, allowance: &'a Allowance) -> ProbeRequest<'a> {
+        ProbeRequest {
+            resolver: &self.resolver,
+            reach: &self.reach,
+            heartbeats: &self.heartbeats,
+            allowance,
+            target: &job.target,
+            retries: job.retries,
+            due: job.due,
+            is_first: job.is_first,
         }
     }
 

@@ -307,7 +307,7 @@ fn only_the_first_packet_of_a_probe_measures_the_line() {
 }
 
 /// A recorder that writes to this directory.
-fn recorder(dir: &Path) -> Arc<Recorder> {
+pub(super) fn recorder(dir: &Path) -> Arc<Recorder> {
     let options = spool::SpoolOptions {
         limit: spool::LIMIT_MIN,
         flush: Duration::ZERO,

@@ -107,6 +107,12 @@ impl AddressFilter {
         AddressFilter { is_public_only: true, ..self.clone() }
     }
 
+    /// Returns a filter that allows only `ip`.
+    pub(crate) fn only(ip: IpAddr) -> AddressFilter {
+        // A prefix that is longer than an IPv4 address covers all of it.
+        AddressFilter { allow: vec![Cidr::new(ip, 128)], ..AddressFilter::default() }
+    }
+
     /// Returns the reason why connecting to `ip` is forbidden, or `None` if it is allowed.
     ///
     /// Deny rules take precedence. If there are any allow rules, the address must match one.

@@ -253,7 +253,7 @@ impl Matcher {
     /// [foreign]: CatalogueTarget::is_foreign_address
     pub fn without_foreign_findings<'r>(&self, record: &'r Record, at: Wall) -> Cow<'r, Record> {
         let Body::Result(sample) = &record.body else { return Cow::Borrowed(record) };
-        if sample.failure.is_none() && sample.tls.is_none() {
+        if sample.failure.is_none() && sample.tls.is_none() && sample.other_server.is_none() {
             return Cow::Borrowed(record);
         }
         let probed = self.target(&sample.target, at).zip(self.address(&sample.target));
@@ -262,7 +262,8 @@ impl Matcher {
         }
         let inconclusive = Failure { why: FailureKind::Local, text: FOREIGN_ADDRESS.to_string() };
         let failure = sample.failure.is_some().then_some(inconclusive);
-        let sample = Sample { failure, network: None, tls: None, ..sample.clone() };
+        let sample =
+            Sample { failure, network: None, other_server: None, tls: None, ..sample.clone() };
         Cow::Owned(Record { seq: record.seq, at: record.at, body: Body::Result(sample) })
     }
 

@@ -135,6 +135,7 @@ impl Site {
             late_us: 0,
             addr: None,
             slow_addr: None,
+            other_server: None,
             tls: None,
         };
         if !(self.is_holding && target == "www") {

@@ -28,7 +28,8 @@ use crate::model::maintenance::Span;
 use crate::model::stats::{CompactLatency, Ratio, RecentStats};
 use crate::model::symptom::{Grade, Symptom};
 use crate::model::wording::{
-    Concern, FailedPart, INTERNET_DOWN, LAN_DOWN, MANAGERS_SITE, SILENCED, SiteProblem, Status,
+    BROKEN_SERVER, Concern, FailedPart, INTERNET_DOWN, LAN_DOWN, MANAGERS_SITE, SILENCED,
+    SiteProblem, Status,
 };
 use crate::model::{Certificate, FailureKind, Name, TargetAddress, Wall};
 use crate::probe::schedule::FIRST_PROBE_WITHIN;
@@ -54,7 +55,7 @@ pub struct RowStatus {
     pub since: Option<Wall>,
     /// Whether this agent sees the target repeatedly going down and coming back up.
     pub flapping: bool,
-    /// The share of wrong answers and their error, if they make the target unstable. It is untrusted.
+    /// The share of wrong answers or their server, and their error, if they make the target unstable. It is untrusted.
     pub wrong_answers: Option<String>,
     /// When the latest probe started, on the agent's clock.
     pub at: Option<Wall>,
@@ -598,7 +599,11 @@ fn row_status(
         flapping: timeline.flapping(now).is_some(),
         wrong_answers: row
             .wrong_answers(now)
-            .map(|it| with_cause(&it.describe_share(now), &it.failure.text)),
+            .map(|it| with_cause(&it.describe_share(now), &it.failure.text))
+            .or_else(|| {
+                let server = row.failing_server(now).filter(|_| overall.has_wrong_answers)?;
+                Some(with_cause(BROKEN_SERVER, &server.failure.text))
+            }),
         at: last.map(|last| last.at),
         us: last.filter(|_| !row.target.kind.is_heartbeat()).map(|last| last.us),
         why: row.failure(),
@@ -639,7 +644,9 @@ fn overall(board: &Board, target: TargetNo, perspective: Perspective, now: Wall)
         state,
         since,
         flapping: timeline.flapping(now).is_some(),
-        has_wrong_answers: rows.wrong_answers(target, now).next().is_some(),
+        has_wrong_answers: rows.wrong_answers(target, now).next().is_some()
+            || live.steadiness.broken_server.is_some()
+            || rows.views_of(target).any(|row| row.has_broken_server(now)),
         muted: live.muted,
         has_alerts_off: rows.has_alerts_off(target),
         is_waiting: rows.is_waiting(target),

@@ -73,6 +73,10 @@ pub const SITE_REPEATS_WITHIN: Duration = hours(26);
 pub const REPEATS_AFTER: usize = 3;
 /// `lull` too: how long such a subject must work for its notice to end.
 pub const REPEATS_WITHIN: Duration = hours(1);
+/// Extends a `wait` for another wrong answer from a broken server, which is tried every fourth `interval`.
+pub fn beyond_next_try(wait: Duration, interval: Duration) -> Duration {
+    wait.max(interval * 5)
+}
 /// `unsteady`: this much downtime within [`WINDOW`] is an outage.
 pub const DOWNTIME: Duration = downtime::OUTAGE_MIN;
 /// `damping` too: how long a recovery must last if its outage came as soon after another.

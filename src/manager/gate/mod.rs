@@ -32,6 +32,7 @@ pub use rules::{Hold, Rule};
 use crate::manager::silences::Cause;
 use crate::model::Wall;
 use crate::model::alert::{Condition, TimedCondition, Urgency};
+use crate::model::maintenance::Span;
 use crate::model::wording::Closure;
 use urgency::Stakes;
 
@@ -48,6 +49,8 @@ pub struct Facts {
     pub relapsed_at: Option<Wall>,
     /// Whether it is a line that is [chronically](damper) poor.
     pub is_chronic: bool,
+    /// The period of the warning about one of a target's servers, which stands beside `condition`.
+    pub broken_server: Option<Span>,
     /// What the rules for its kind of subject have found.
     pub holds: Vec<Hold>,
     pub muted: Option<Cause>,
@@ -93,10 +96,11 @@ pub struct Announcement {
     pub urgency: Urgency,
     /// If it is the warning that stands for the short outages of an unstable subject, when the latest ended.
     pub notice_at: Option<Wall>,
-    /// See [`Facts`] for these three.
+    /// See [`Facts`] for these four.
     pub recovered_at: Option<Wall>,
     pub relapsed_at: Option<Wall>,
     pub is_chronic: bool,
+    pub broken_server: Option<Span>,
 }
 
 /// Returns the verdict on the subject of `facts`.
@@ -110,6 +114,7 @@ pub fn decide(facts: Facts, now: Wall) -> Verdict {
             recovered_at: facts.recovered_at,
             relapsed_at: facts.relapsed_at,
             is_chronic: facts.is_chronic,
+            broken_server: facts.broken_server,
         }
     });
     let is_gone = facts.condition.is_some_and(|is| is.condition == Condition::Gone);
@@ -151,6 +156,7 @@ impl Verdict {
                 recovered_at: None,
                 relapsed_at: None,
                 is_chronic: false,
+                broken_server: None,
             }),
         }
     }
@@ -163,6 +169,15 @@ impl Verdict {
     /// Returns the warning that the subject is unstable, if that is its latest condition.
     pub fn notice(self) -> Option<Announcement> {
         self.latest().filter(|latest| latest.notice_at.is_some())
+    }
+
+    /// Returns the warning about a broken server in the form of a notice. It is no condition of its own, so
+    /// that it can't delay or replace one, and is only told when there is nothing else to tell.
+    pub fn server_warning(self) -> Option<Announcement> {
+        let latest = self.latest()?;
+        let Span { from, until } = latest.broken_server?;
+        let is = Condition::Flapping.since(from);
+        Some(Announcement { is, urgency: Urgency::Warning, notice_at: Some(until), ..latest })
     }
 
     pub fn latest(self) -> Option<Announcement> {

@@ -62,17 +62,20 @@ pub struct Steadiness {
     is_series: bool,
     series: Series,
     pub notice: Damper,
+    /// While there is a warning about one of a name's servers, its start and the latest wrong answer.
+    /// People see it as the notice, but it affects no outage.
+    pub broken_server: Option<Span>,
     /// What 0.8.0 saved instead of `counted`, `recent` and `alert`, until [`Steadiness::upgrade`] converts it.
     unsteady: Option<Span>,
     repeats: Vec<Span>,
     announced: Option<Span>,
 }
 
-times!(Steadiness: counted, recent, blinks, recorded_until, alert, series, notice, only_wrong_after;
+times!(Steadiness: counted, recent, blinks, recorded_until, alert, series, notice, broken_server, only_wrong_after;
     kind, outage_after, is_open, is_series, unsteady, repeats, announced);
 object_fields!(Steadiness: counted or Vec::new(), recent or Vec::new(), blinks or Vec::new(), recorded_until,
     alert, is_open or false, is_series or false, series or Series::default(), notice or Damper::default(),
-    unsteady, repeats or Vec::new(), announced; kind, outage_after, only_wrong_after);
+    broken_server, unsteady, repeats or Vec::new(), announced; kind, outage_after, only_wrong_after);
 
 /// Inputs.
 impl Steadiness {
@@ -248,7 +251,11 @@ impl Steadiness {
         now: Wall,
     ) -> Facts {
         let hold = self.hold(down_since, now);
-        let mut facts = Facts { holds: Vec::from_iter(hold), ..Facts::default() };
+        let mut facts = Facts {
+            holds: Vec::from_iter(hold),
+            broken_server: self.broken_server,
+            ..Facts::default()
+        };
         let is_due = !is_held && down_since.is_some() && hold.is_none();
         facts.relapsed_at = self.lasting_relapse(down_since, now).filter(|_| is_due);
         facts.condition = if is_due {
@@ -355,9 +362,14 @@ impl Steadiness {
         self.alert.filter(|_| self.is_open)
     }
 
-    /// Returns whether the alert or the notice is open.
+    /// Returns whether the alert or a warning is open.
     pub fn has_problem(&self) -> bool {
-        self.is_open || self.notice.open_since.is_some()
+        self.is_open || self.warned_since().is_some()
+    }
+
+    /// Returns when the notice or else the warning about a broken server began, if one is open.
+    pub fn warned_since(&self) -> Option<Wall> {
+        self.notice.open_since.or(self.broken_server.map(|warning| warning.from))
     }
 
     /// Returns whether the subject is back from its open alert, but that recovery has to last.
@@ -394,7 +406,7 @@ impl Steadiness {
         was_open_since: Option<Wall>,
         is: TimedCondition,
     ) -> Option<Change> {
-        match (was_open_since, self.notice.open_since) {
+        match (was_open_since, self.warned_since()) {
             _ if !is.is_fine() => None,
             (None, Some(since)) => Some(Change::new(subject, is, Condition::Flapping.since(since))),
             (Some(since), None) => Some(Change::new(subject, Condition::Flapping.since(since), is)),

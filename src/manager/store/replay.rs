@@ -671,6 +671,7 @@ pub(in crate::manager) mod tests {
                 late_us: 0,
                 network: None,
                 slow_addr: None,
+                other_server: None,
                 addr: None,
                 phases: Phases { connect: ok.then_some(900), ..Phases::default() },
                 tls: None,

@@ -556,6 +556,7 @@ mod tests {
                     late_us: 0,
                     network: Some(true),
                     slow_addr: None,
+                    other_server: None,
                     addr: None,
                     phases: Phases::default(),
                     tls: None,

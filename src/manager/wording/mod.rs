@@ -21,7 +21,7 @@ use crate::manager::evaluate::layout::TargetNo;
 use crate::model::Wall;
 use crate::model::alert::{AgentView, AlertEvent, Change, Condition, Subject};
 use crate::model::symptom::{LineCondition, LossPlace};
-use crate::model::wording::{FailedPart, Problem, Remark, STILL_UNSTABLE};
+use crate::model::wording::{BROKEN_SERVER, FailedPart, Problem, Remark, STILL_UNSTABLE};
 use change::{
     SHORT_ONES_OMITTED, describe_change, describe_damping, describe_time, is_about_notice,
     is_between_losses, is_only_unstable, lost_sites, sites_of_past_loss, unstable_sites,
@@ -135,9 +135,13 @@ impl Wording for BoardView<'_> {
             let length = format_spaced_length(millis(self.now.since(since)));
             details.push(format!("the latest outage has lasted {length}"));
         }
-        if change.is.is_fine() && change.subject.names_target() && verdict.notice().is_some() {
+        let meaning = (verdict.notice().map(|_| SHORT_ONES_OMITTED))
+            .or(verdict.server_warning().map(|_| BROKEN_SERVER));
+        if let Some(meaning) =
+            meaning.filter(|_| change.is.is_fine() && change.subject.names_target())
+        {
             event.remark = Some(Remark::StillUnstable);
-            details.push(format!("it is {STILL_UNSTABLE}, and {SHORT_ONES_OMITTED}"));
+            details.push(format!("it is {STILL_UNSTABLE}, and {meaning}"));
         }
         details.extend(describe_damping(self.board, change));
         details.extend(describe_time(self.board, &dated, selection, self.now));

@@ -44,6 +44,10 @@ pub(super) fn duration_suffix(change: &Change, names: Names<'_>) -> String {
     let lasted = names.length(change.counted());
     match (was.condition, is.condition) {
         (Condition::Fine | Condition::Gone, _) => String::new(),
+        // Wrong answers don't interrupt the time for which a target has been up.
+        (Condition::Flapping, Condition::Fine) if is.since < was.since => {
+            ", and stable again".to_string()
+        }
         // Results that arrived late show that the new condition began before the previously
         // announced one. The announced condition never really applied, so don't give a duration for
         // it.

@@ -172,6 +172,7 @@ mod tests {
             late_us: 10,
             network: None,
             slow_addr: None,
+            other_server: None,
             addr: None,
             tls: None,
         }

@@ -302,6 +302,9 @@ fn write_result(o: &mut Object<'_>, sample: &Sample) {
         o.str("addr", &addr.to_string()).u64("family", if addr.is_ipv6() { 6 } else { 4 });
     }
     o.field("slow_addr", &sample.slow_addr.as_ref().map(|addr| addr.to_string()));
+    if let Some(failure) = &sample.other_server {
+        o.field("other_server", &**failure);
+    }
     if let Some(tls) = &sample.tls {
         o.field("tls", &**tls);
     }
@@ -433,6 +436,7 @@ fn parse_result(
         late_us: number("late_us", US_MAX)?.unwrap_or_default(),
         addr: optional_address(fields, "addr")?,
         slow_addr: optional_address(fields, "slow_addr")?,
+        other_server: read_member::<Option<_>>(fields, "other_server")?.map(Box::new),
         tls: read_member::<Option<Tls>>(fields, "tls")?.map(Box::new),
     }))
 }

@@ -19,6 +19,7 @@ fn sample(failure: Option<Failure>) -> Sample {
         late_us: 0,
         network: None,
         slow_addr: None,
+        other_server: None,
         addr: None,
         phases: Phases::default(),
         tls: None,
@@ -44,6 +45,11 @@ fn every_body() -> Vec<Body> {
         late_us: 150_000,
         network: None,
         slow_addr: Some(Box::new("10.0.0.7:5432".parse().unwrap())),
+        other_server: Some(Box::new(crate::model::ServerFailure {
+            count: 3,
+            why: crate::model::FailureKind::Mismatch,
+            text: "500 Oops".to_string(),
+        })),
         addr: Some(Box::new("[::1]:5432".parse().unwrap())),
         phases: Phases {
             dns: Some(1),

@@ -221,6 +221,9 @@ impl Chain<'_> {
         sample.us += hop_sample.us;
         sample.phases.tls = sample.phases.tls.or(hop_sample.phases.tls);
         *connection = next;
+        if let Some(open) = connection {
+            open.is_other_site = self.navigation.is_at_other_site();
+        }
         match hop_sample.tls.filter(|tls| is_worse(tls, sample.tls.as_deref())) {
             Some(mut tls) => {
                 if let Some(certificate) = &mut tls.certificate {

@@ -122,9 +122,13 @@ impl<'a> Navigation<'a> {
         self.check.redirects.is_none() && self.target.has_client_defaults
     }
 
+    pub(super) fn is_at_other_site(&self) -> bool {
+        !self.is_own_site(self.url())
+    }
+
     /// Returns whether the default rules have led from a website to another host.
     pub(super) fn has_left_website(&self) -> bool {
-        self.has_default_redirects() && !self.is_own_site(self.url())
+        self.has_default_redirects() && self.is_at_other_site()
     }
 
     /// Returns whether the check succeeds only if it reaches the final page after all redirects. A

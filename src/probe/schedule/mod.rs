@@ -14,6 +14,7 @@
 //! - A probe that doesn't fit into the budget waits for its turn.
 
 mod extra_probes;
+mod other_servers;
 mod rate_limit;
 mod rechecks;
 mod waiting;
@@ -31,6 +32,7 @@ use crate::model::key::first_64_bits;
 use crate::model::record::{Body, SkipReason};
 use crate::model::{INTERVAL_MAX, Mono, Name, Target, micros, millis};
 
+use other_servers::OtherServers;
 pub use rate_limit::ConnectOutcome;
 use rate_limit::{PortLoad, Ports};
 pub use rechecks::Outcome;
@@ -108,6 +110,8 @@ struct Slot {
     is_waiting: bool,
 
     rechecks: Rechecks,
+    /// `None` unless the target has a name, and exchanges data with it.
+    other_servers: Option<Box<OtherServers>>,
     /// The combined probe rate of all targets that share this target's host and port. `None` for
     /// loopback targets and for checks that don't use TCP, which are not rate-limited.
     port: Option<PortLoad>,
@@ -451,6 +455,7 @@ impl Slot {
             is_waiting: false,
 
             rechecks: Rechecks::default(),
+            other_servers: None,
             port,
             refusals: 0,
             is_backing_off: false,

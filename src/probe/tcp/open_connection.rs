@@ -57,6 +57,8 @@ pub struct OpenConnection {
     drained: usize,
     /// The number of bytes after which the connection is dropped instead of being drained further.
     pub drain_limit: usize,
+    /// Whether a redirect has led to this connection from another site.
+    pub is_other_site: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -88,6 +90,7 @@ impl OpenConnection {
             stage: CloseStage::Goodbye,
             drained: 0,
             drain_limit: DRAIN_BYTES_MAX,
+            is_other_site: false,
         }
     }
 

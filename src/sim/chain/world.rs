@@ -182,6 +182,7 @@ impl Chain {
                 late_us: 0,
                 addr: None,
                 slow_addr: None,
+                other_server: None,
                 tls: self.tls.clone().map(Box::new),
             };
             let seq = self.records.len() as u64 + 1;

@@ -307,6 +307,7 @@ pub fn sample(target: &Name, takes: Duration, why: Option<FailureKind>, late: Du
         late_us: micros(late),
         network: None,
         slow_addr: None,
+        other_server: None,
         addr: None,
         tls: None,
     }

@@ -270,7 +270,8 @@ impl<'u> Compactor<'u> {
 
 fn is_plain(sample: &Sample) -> bool {
     let is_prompt = sample.tries == 1 && sample.late_us == 0;
-    sample.ok() && is_prompt && !sample.is_syn_retransmitted() && sample.tls.is_none()
+    let has_details = sample.tls.is_some() || sample.other_server.is_some();
+    sample.ok() && is_prompt && !sample.is_syn_retransmitted() && !has_details
 }
 
 /// Splits per-target statistics into batches that each fit on one line of the journal.
@@ -331,6 +332,7 @@ mod tests {
             late_us: 0,
             network: None,
             slow_addr: None,
+            other_server: None,
             addr: None,
             tls: None,
         })

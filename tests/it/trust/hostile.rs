@@ -136,6 +136,7 @@ fn result(target: &str, at: u64, us: u64) -> Sample {
         late_us: us,
         network: None,
         slow_addr: None,
+        other_server: None,
         addr: None,
         tls: None,
     }

@@ -321,6 +321,7 @@ fn sample(target: &Name, at: Wall, fails: bool) -> Sample {
         late_us: 0,
         network: None,
         slow_addr: None,
+        other_server: None,
         addr: None,
         tls: None,
     }

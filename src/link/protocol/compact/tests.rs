@@ -25,6 +25,7 @@ fn success(target: &str, at: u64, us: u64) -> Sample {
         late_us: 0,
         addr: None,
         slow_addr: None,
+        other_server: None,
         tls: None,
     }
 }

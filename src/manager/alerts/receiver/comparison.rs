@@ -30,7 +30,7 @@ const REMAINING_MAX: usize = 5;
 /// What has happened to a problem that a receiver knows, although its condition is the same.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Development {
-    /// It has become urgent, or another site has lost the target.
+    /// It has become urgent, another site has lost the target, or it has begun to drop out.
     Worse,
     /// It has come back since the last urgent message, and lasts.
     Relapse,
@@ -200,7 +200,12 @@ impl Receiver {
             it.is.condition == known.condition && known.is_exceeded_by(it.urgency)
         });
         let lost_at = self.site_reach(source, subject).and_then(|reach| reach.lost_at);
-        if has_become_urgent || lost_at > Some(known.at) {
+        // The warning about a broken server has not said that short outages are left out.
+        let has_new_notice = known.condition == Condition::Flapping
+            && verdict
+                .notice()
+                .is_some_and(|it| it.broken_server.is_some() && it.is.since > known.at);
+        if has_become_urgent || has_new_notice || lost_at > Some(known.at) {
             Some(Development::Worse)
         } else if current.and_then(|it| it.relapsed_at) > Some(known.alarmed_at()) {
             Some(Development::Relapse)
@@ -300,7 +305,8 @@ impl Receiver {
         if !change.is.is_fine() || change.subject.is_site() || self.rule.has_incidents() {
             return None;
         }
-        Some(self.verdict(source, &change.subject).notice()?.is.since)
+        let verdict = self.verdict(source, &change.subject);
+        Some(verdict.notice().or(verdict.server_warning())?.is.since)
     }
 
     /// Returns the gate's verdict on the part of `subject` that concerns this receiver.
@@ -326,10 +332,28 @@ impl Receiver {
 
     /// Returns the condition to report to this receiver for `subject`, or `None` if there is
     /// nothing to report yet.
+    fn wanted_condition(
+        &self,
+        source: &impl AlertSource,
+        subject: &Subject,
+        verdict: Verdict,
+        now: Wall,
+    ) -> Option<TimedCondition> {
+        let is = self.own_condition(source, subject, verdict, now)?;
+        let known = self.state.reported_condition(subject);
+        // Any other problem and its recovery come first.
+        let is_calm = is.is_fine() && matches!(known, Condition::Fine | Condition::Flapping);
+        let Some(warning) = verdict.server_warning().filter(|_| is_calm) else { return Some(is) };
+        let has_paused = warning.notice_at < Some(now.before(delays::WINDOW));
+        let mute = verdict.hold().filter(|hold| hold.mutes()).map(Hold::rule);
+        self.as_notice(subject, warning, mute.or(has_paused.then_some(Rule::Lull)), now)
+    }
+
+    /// Like [`Self::wanted_condition`], without the warning about a broken server.
     ///
     /// A slow target counts as up unless the receiver subscribes to `slow`, and so does a line with
     /// mild symptoms if the receiver would open an incident.
-    fn wanted_condition(
+    fn own_condition(
         &self,
         source: &impl AlertSource,
         subject: &Subject,

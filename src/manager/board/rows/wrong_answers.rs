@@ -6,6 +6,8 @@
 //!
 //! Only a wrong answer outside an outage begins or prolongs an episode, because the end of an outage may
 //! have been the repair.
+//!
+//! The wrong answers that an agent reports from the other addresses of a name are followed separately.
 
 use super::{LiveRow, Rows};
 use crate::base::units::format_age;
@@ -20,6 +22,9 @@ const PROBES: u32 = 25;
 const FREQUENT: u32 = 5;
 /// How many of those probes must have lost a packet while connecting for the path to count as lossy.
 const LOSSY: u32 = 2;
+/// The number of consecutive wrong answers that show another server to be broken. At the default interval,
+/// they take longer than a deployment.
+const SERVER_BROKEN: u64 = 5;
 
 /// What happened to the latest probes. Each set has a bit for each probe, and the lowest is the newest.
 #[derive(Debug, Clone, Copy, Default)]
@@ -89,6 +94,7 @@ pub(super) struct WrongAnswers {
     /// The last wrong answer since the latest success, unless that is part of an outage.
     pending_failure: Option<Box<Failure>>,
     episode: Option<Box<Episode>>,
+    server: Option<Box<FailingServer>>,
     /// When a probe last failed in another way.
     other_failure_at: Option<Wall>,
     /// The first failure since the latest success.
@@ -111,7 +117,18 @@ pub struct Episode {
     worst: Window,
 }
 
-times!(WrongAnswers: episode, other_failure_at, failing_since, lasting_failure_at, scattered_at;
+/// The latest wrong answer from another address of the name.
+#[derive(Debug)]
+pub struct FailingServer {
+    pub seen_at: Wall,
+    /// Whether there have been enough of them, without a quiet period since.
+    pub is_broken: bool,
+    /// Its text names the address, and is untrusted.
+    pub failure: Failure,
+}
+
+times!(FailingServer: seen_at; is_broken, failure);
+times!(WrongAnswers: episode, server, other_failure_at, failing_since, lasting_failure_at, scattered_at;
     window, pending_failure);
 times!(Episode: frequent_at, seen_at; failure, latest, worst);
 
@@ -200,6 +217,15 @@ impl LiveRow {
             }
         }
 
+        if let Some(other) = sample.and_then(|sample| sample.other_server.as_ref()) {
+            // An agent's count starts from scratch when it restarts, or fails to connect.
+            let is_broken = other.count >= SERVER_BROKEN || self.has_broken_server(at);
+            let failure = Failure { why: other.why, text: other.text.clone() };
+            self.wrong_answers.server =
+                Some(Box::new(FailingServer { seen_at: at, is_broken, failure }));
+            self.mark_changed();
+        }
+
         let answers = &mut self.wrong_answers;
         let is_down = matches!(self.timeline.decided(), Some((State::Down, _)));
         if is_down || self.target.kind.is_heartbeat() {
@@ -214,6 +240,16 @@ impl LiveRow {
     /// Returns whether any of the latest probes got a wrong answer.
     pub fn has_recent_wrong_answer(&self) -> bool {
         self.wrong_answers.window.count() > 0
+    }
+
+    pub fn has_broken_server(&self, now: Wall) -> bool {
+        self.failing_server(now).is_some_and(|server| server.is_broken)
+    }
+
+    /// Returns the latest wrong answer from another address, unless a quiet period has followed it.
+    pub fn failing_server(&self, now: Wall) -> Option<&FailingServer> {
+        let quiet = delays::beyond_next_try(delays::REPEATS_WITHIN, self.target.interval);
+        self.wrong_answers.server.as_deref().filter(|server| now.since(server.seen_at) < quiet)
     }
 
     /// Returns the ongoing episode of wrong answers, if any.

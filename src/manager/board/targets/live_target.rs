@@ -179,10 +179,11 @@ impl LiveTarget {
         }
 
         self.follow_wrong_answers(target, round);
+        let server_quiet_at = self.follow_broken_server(target, round);
         self.follow_repeats(timeline, last_outage_no, now);
         if let Some(is) = self.announced.0 {
             let subject = Subject::Target(self.name.clone());
-            let was_open_since = steadiness.notice.open_since;
+            let was_open_since = steadiness.warned_since();
             changes.extend(self.steadiness.change_in_notice(subject, was_open_since, is));
         }
         self.is_edited &= changes.is_empty();
@@ -193,7 +194,7 @@ impl LiveTarget {
             changes,
             is_unsaved: has_new_gaps || self.steadiness != steadiness,
             is_unsettled: !pending.is_empty() || self.hold.is_some(),
-            timer_at: held_until.into_iter().chain(repeat_at).min(),
+            timer_at: held_until.into_iter().chain(repeat_at).chain(server_quiet_at).min(),
         }
     }
 

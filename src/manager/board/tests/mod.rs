@@ -1,6 +1,7 @@
 //! Scripted tests: each agent's results over time, and the expected events.
 
 mod agents;
+mod broken_server;
 mod certificates;
 mod dependencies;
 mod ended;
@@ -255,6 +256,7 @@ pub fn record(seq: u64, second: u64, target: &str, us: u64, text: Option<&str>) 
             late_us: 0,
             network: is_told.then_some(has_network),
             slow_addr: None,
+            other_server: None,
             addr: None,
             phases: Phases { connect: text.is_none().then_some(us), ..Phases::default() },
             tls: None,

@@ -73,6 +73,7 @@ impl Script {
                 late_us: 0,
                 addr: None,
                 slow_addr: None,
+                other_server: None,
                 tls: None,
             };
             self.put(second, Body::Result(sample));

@@ -73,6 +73,7 @@ fn sample(target: &Target, at: Wall, us: u64, ok: bool) -> Sample {
         late_us: 0,
         network: Some(true),
         slow_addr: None,
+        other_server: None,
         addr: None,
         phases: Phases { connect: ok.then_some(us), ..Phases::default() },
         tls: target.script.has_tls().then(|| handshake(None)),

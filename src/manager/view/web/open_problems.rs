@@ -136,6 +136,7 @@ fn kind_of(view: &BoardView<'_>, subject: &Subject, verdict: Verdict) -> Option<
     let worst = *possible_kinds(subject).first()?;
     let Some(known) = verdict.known() else { return Some(worst) };
     Some(match (subject, known.condition) {
+        (_, Condition::Fine) if verdict.server_warning().is_some() => Kind::TargetUnsteady,
         (_, Condition::Fine | Condition::Gone) => return None,
         (Subject::Agent(_), Condition::Flapping) => Kind::SiteUnsteady,
         _ if verdict.notice().is_some() => Kind::TargetUnsteady,

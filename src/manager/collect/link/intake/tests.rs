@@ -77,6 +77,7 @@ fn result(at: Wall, fails: bool) -> Sample {
         late_us: 0,
         network: None,
         slow_addr: None,
+        other_server: None,
         addr: None,
         tls: None,
     }
