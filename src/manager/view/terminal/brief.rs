@@ -117,10 +117,16 @@ fn needs_attention(target: &TargetStatus<'_>) -> bool {
 /// Names the first `count` of `targets` after their state, as in `up: nas, tv`, and counts the rest.
 fn list_names(targets: &[TargetStatus<'_>], count: usize, width: usize) -> String {
     let (named, unnamed) = targets.split_at(count.min(targets.len()));
-    let mut parts = Vec::new();
-    for run in named.chunk_by(|a, b| label(a) == label(b)) {
-        let names = Vec::from_iter(run.iter().map(|target| target.name.as_str()));
-        parts.push(format!("{}: {}", label(&run[0]), names.join(", ")));
+    let mut labels = Vec::new();
+    let mut parts: Vec<String> = Vec::new();
+    for target in named {
+        let label = label(target);
+        if let Some(index) = labels.iter().position(|listed| *listed == label) {
+            parts[index] += &format!(", {}", target.name);
+        } else {
+            parts.push(format!("{label}: {}", target.name));
+            labels.push(label);
+        }
     }
     let more = pluralize(unnamed.len(), "more target");
     match unnamed.iter().filter(|target| needs_attention(target)).count() {
@@ -232,6 +238,20 @@ mod tests {
         let text = fitted(40, 1, 23);
         assert_eq!(text.matches("device-").count(), 40, "{text}");
         assert_eq!(tabled(&text)[0], "device-039", "{text}");
+    }
+
+    #[test]
+    fn each_state_is_listed_once() {
+        let mut play = home(0);
+        let silenced = ["device-001", "device-003"].map(|name| name.parse().unwrap());
+        play.board.settle(at(31), &Muted::always(Some(Cause::Silence), &silenced));
+        let snapshot = play.board.snapshot(at(31));
+        let mut targets = snapshot.targets_by_severity();
+        targets.compact_sort_by_key(|target| target.name);
+        assert_eq!(
+            list_names(&targets[..5], 5, 200).trim_end(),
+            "up: device-000, device-002, device-004; up, silenced: device-001, device-003"
+        );
     }
 
     #[test]
