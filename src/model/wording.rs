@@ -98,13 +98,21 @@ pub fn predicate(complement: &str, count: usize) -> String {
 }
 
 /// Formats the length of an outage by the clock. That consists of its downtime, and any time in which a
-/// dependency was down too.
-pub fn describe_outage_length(down_ms: u64, unreachable_ms: u64) -> String {
-    let whole = format_spaced_length(down_ms + unreachable_ms);
-    if unreachable_ms == 0 {
-        return whole;
+/// dependency was down too or there were no results.
+pub fn describe_outage_length(down_ms: u64, unreachable_ms: u64, unmeasured_ms: u64) -> String {
+    let mut text = format_spaced_length(down_ms + unreachable_ms + unmeasured_ms);
+    text.extend(describe_outage_gaps(unreachable_ms, unmeasured_ms).map(|it| format!(" ({it})")));
+    text
+}
+
+/// Describes the parts of an outage that are no downtime, as in `not measured for 40 s of that`.
+pub fn describe_outage_gaps(unreachable_ms: u64, unmeasured_ms: u64) -> Option<String> {
+    let mut gaps = Vec::new();
+    for (state, ms) in [(Status::Unreachable, unreachable_ms), (Status::NotMeasured, unmeasured_ms)]
+    {
+        gaps.extend((ms > 0).then(|| format!("{state} for {}", format_spaced_length(ms))));
     }
-    format!("{whole} (unreachable for {} of that)", format_spaced_length(unreachable_ms))
+    (!gaps.is_empty()).then(|| gaps.join(" and ") + " of that")
 }
 
 /// Why a check failed. It holds no text from a server, so its words are safe for any audience.

@@ -204,7 +204,7 @@ fn the_page_shows_current_states_and_live_changes() {
         .has("<title>t1 is down · A &lt;b&gt;</title>")
         .has(" s · refused</p>")
         .has("<td class=\"notes\"><span>refused · ")
-        .has("<a href=\"target/t0\" data-keywords=\"prod\">t0</a>")
+        .has("<a href=\"target/t0\">t0</a>")
         .has("<h3>shop</h3><small>1 up</small>")
         .has("href=\"site/attic\">attic</a> <b>Not measured")
         .lacks("A <b>");
@@ -233,12 +233,12 @@ fn the_page_shows_current_states_and_live_changes() {
     assert_eq!(badge.header("content-type"), Some("image/svg+xml"));
     let mut stream = Stream::open(http, "/?by=hour&live");
     // The stream starts with every state, and then has only changes.
-    stream.event(r#"[["t-t1",0],"down"]"#);
+    stream.event(r#"<tr id=\"t-t1\" class=\"down\">"#);
     site.server.kill();
-    stream.event(r#"[["t-t0",0],"down"]"#);
+    stream.event(r#"tr id=\"t-t0\" class=\"down\">"#);
     site.server_again();
-    let cells = stream.event(r#"[["t-t0",0],"up"]"#);
-    assert!(!cells.contains(r#"["t-t1",0]"#), "{cells}");
+    let changes = stream.event(r#"tr id=\"t-t0\" class=\"up\">"#);
+    assert!(!changes.contains(r#"tr id=\"t-t1\""#), "{changes}");
     // Events survive a restart of the manager.
     let up = "t0 up from attic after ";
     until("events are kept", || {
@@ -424,7 +424,7 @@ fn the_live_page_of_an_unknown_target_ends() {
     let (site, _agent) = site("");
     let (_manager, http) = serve(&site, &[]);
     // `get` waits until the answer ends.
-    get(http, "/target/nope?live").status(200);
+    get(http, "/target/nope?live").status(200).has("No target is named nope");
 }
 
 /// The lines about t0 in an export in InfluxDB's line protocol.

@@ -6,7 +6,8 @@ All programs are real. Only the history is invented: 80 hours with an outage and
 
 - names what is down, and uses the same class names in its style and its markup,
 - loads nothing from other servers, and follows its own security policy,
-- shows changes without moving anything, and keeps the focus,
+- shows what a reload would, through failures, edits and restarts (TCPMON_SEED chooses others),
+- moves nothing meanwhile, and keeps the focus, a selection and a click,
 - shows names with markup as text, also in live updates,
 - says when it loses the manager, and connects again,
 - fits into widths from 360 to 1920 pixels, and works without its script,
@@ -14,7 +15,7 @@ All programs are real. Only the history is invented: 80 hours with an outage and
 - passes the accessibility tests of axe (axe-core from npm), in light and dark colours.
 """
 
-import base64, itertools, json, os, pathlib, random, re, socket, sys, time, urllib.error, urllib.request, zlib
+import base64, itertools, json, os, pathlib, random, re, socket, sys, threading, time, urllib.error, urllib.request, zlib
 
 import rig
 from rig import check
@@ -27,12 +28,16 @@ DIR = rig.begin("page")
 FLAGS = ["--headless=new", "--disable-gpu", "--disable-quic", "--no-first-run",
          "--disable-background-networking", "--disable-component-update", "--disable-sync",
          # Over plain HTTP, only loopback addresses get Sec-Fetch-Site. This name behaves like a host in a LAN.
-         "--host-resolver-rules=MAP pi.test 127.0.0.1", "--no-proxy-server"]
+         "--host-resolver-rules=MAP *.test 127.0.0.1", "--no-proxy-server"]
 if os.geteuid() == 0:
     # Chromium refuses to start its sandbox as root.
     FLAGS.append("--no-sandbox")
 PATIENCE_S = 300
 TOKEN = "0123456789abcdef"
+GROUP_TOKEN = "token-of-the-shop"
+TAB = "\ue004"
+ENTER = "\ue007"
+BACKSPACE = "\ue003"
 LOG_NUMBERS = itertools.count()
 
 
@@ -61,6 +66,21 @@ def value_after(process, prefix):
 
 def until(what, find):
     return rig.wait_for(PATIENCE_S, what, find, pause=0.1)
+
+
+def shows(what, read_value, wanted):
+    """Waits until a value is the wanted one, and ends the suite if that doesn't happen."""
+    if not rig.eventually(PATIENCE_S, lambda: read_value() == wanted, pause=0.2):
+        raise rig.Failure(f"{what}: got {read_value()!r} instead of {wanted!r}")
+    check(what, True)
+
+
+def read(url):
+    """Returns the body of a response, even if that is an error."""
+    try:
+        return urllib.request.urlopen(url).read().decode()
+    except urllib.error.HTTPError as error:
+        return error.read().decode()
 
 
 def answers(url):
@@ -119,6 +139,25 @@ class Browser:
         self.tool("Input.dispatchTouchEvent", type="touchEnd", touchPoints=[])
         return min(box["width"], box["height"])
 
+    def text(self, css):
+        return self.js("return document.querySelector(arguments[0])?.textContent ?? ''", css)
+
+    def rows(self):
+        """Returns the class of each target's row."""
+        return self.js("return Object.fromEntries([...document.querySelectorAll('[id^=t-]')].map(r => [r.id.slice(2), r.className]))")
+
+    def mouse(self, kind, point):
+        button = {} if kind == "mouseMoved" else {"button": "left", "clickCount": 1}
+        self.tool("Input.dispatchMouseEvent", type=kind, **point, **button)
+
+    def middle(self, css):
+        box = self.js("return document.querySelector(arguments[0]).getClientRects()[0].toJSON()", css)
+        return {"x": box["x"] + box["width"] / 2, "y": box["y"] + box["height"] / 2}
+
+    def wait_for_change(self, css):
+        before = self.text(css)
+        until(f"{css} changes", lambda: self.text(css) != before)
+
     def log(self, kind):
         return self.on("POST", "/se/log", type=kind)
 
@@ -129,6 +168,98 @@ class Browser:
             self.tool("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
             SHOTS.mkdir(parents=True, exist_ok=True)
             (SHOTS / f"{name}.png").write_bytes(base64.b64decode(self.on("GET", "/screenshot")))
+
+
+class Service:
+    """A TCP server that can fail and recover. It has an address to itself, so nobody takes its port meanwhile."""
+
+    hosts = (f"127.0.7.{number}" for number in itertools.count(1))
+
+    def __init__(self):
+        self.address = (next(Service.hosts), 0)
+        self.listener = None
+        self.toggle()
+
+    def toggle(self):
+        if self.listener:
+            self.listener.shutdown(socket.SHUT_RDWR)
+            self.listener = None
+            return
+        self.listener = socket.create_server(self.address)
+        self.address = self.listener.getsockname()
+        threading.Thread(target=self.serve, args=[self.listener], daemon=True).start()
+
+    @staticmethod
+    def serve(listener):
+        with listener:
+            try:
+                while True:
+                    listener.accept()[0].close()
+            except OSError:
+                pass
+
+
+class Scene:
+    """A manager that probes a service for each of its targets. The group `shop` has a token."""
+
+    def __init__(self, name, groups, *options):
+        self.dir = DIR / name
+        self.dir.mkdir()
+        self.options = options
+        self.commands = rig.Manager(RELEASE, self.dir / "data")
+        self.services = {}
+        self.targets = {}
+        self.page = {"title": "Scene"}
+        self.base = "127.0.0.1:0"
+        self.write_token("token", TOKEN)
+        self.write_token("shop.token", GROUP_TOKEN)
+        for target, group in groups.items():
+            self.add(target, group)
+        self.start()
+
+    def write_token(self, file, token):
+        (self.dir / file).write_text(token)
+        (self.dir / file).chmod(0o600)
+
+    def add(self, name, group=None):
+        self.services[name] = Service()
+        self.targets[name] = {"name": name, "address": "{}:{}".format(*self.services[name].address)}
+        if group:
+            self.targets[name]["group"] = group
+
+    def save(self):
+        shop = {"name": "shop", "title": "The Corner Shop", "token_file": "shop.token", "agents": ["local"]}
+        groups = [shop, {"name": "office", "agents": ["local"]}]
+        fleet = {"defaults": {"interval": "1s"}, "groups": groups, "targets": list(self.targets.values()), "page": self.page}
+        (self.dir / "new.json").write_text(json.dumps(fleet))
+        (self.dir / "new.json").replace(self.dir / "fleet.json")
+
+    def reload(self):
+        self.save()
+        self.commands.run("reload")
+        self.settle()
+
+    def start(self):
+        self.save()
+        serve = [RELEASE / "tcpmon-manager", "serve", "--config", self.dir / "fleet.json", "--data", self.dir / "data"]
+        options = [self.dir / "token" if option == "TOKEN" else option for option in self.options]
+        self.manager = start(*serve, "--http", self.base, *options)
+        self.base = value_after(self.manager, "http on ")
+        self.settle()
+
+    def stop(self):
+        rig.stop(self.manager)
+
+    def toggle(self, *names):
+        for name in names:
+            self.services[name].toggle()
+        self.settle()
+
+    def settle(self):
+        """Waits until the manager knows the state of every target that isn't paused."""
+        probed = [name for name, target in self.targets.items() if not target.get("paused")]
+        wanted = {name: "up" if self.services[name].listener else "down" for name in probed}
+        until(f"the states are {wanted}", lambda: wanted.items() <= self.commands.states().items())
 
 
 def record(fields):
@@ -279,15 +410,261 @@ def test_changes(browser, base, flaky):
     title = until("the title changes", lambda: browser.js("return document.title").startswith("db and nobody are down"))
     start(RELEASE / "tcpmon-server", "--quiet", "--listen", at)
     until("the page shows that db is up again", lambda: state("db") == "up")
-    shown = "return [...document.querySelectorAll('.targets tbody tr')].filter(r=>!r.hidden).map(r=>r.id)"
     browser.js("document.querySelector('input').focus()")
     browser.keys("nobo")
-    check("the filter shows only matching targets", browser.js(shown) == ["t-nobody"], browser.js(shown))
-    note = browser.js("return document.querySelector('#filter-status').textContent")
-    check("the page says what it shows", note == "Only “nobo”: 1 of 5 targets · Show all", note)
-    browser.keys("\ue003" * 4)
+    shows("the filter shows only matching targets", lambda: list(browser.rows()), ["nobody"])
+    shows("the page says what it shows", lambda: browser.text("#filter-status"), "Only “nobo”: 1 of 5 targets · Show all")
+    browser.keys(BACKSPACE * 4)
+    shows("without a search, all targets are back", lambda: len(browser.rows()), 5)
     browser.js("document.querySelector('[data-state=muted]').click()")
-    check("a click on a count shows only these targets", browser.js(shown) == ["t-camera-yard"], browser.js(shown))
+    shows("a click on a count shows only these targets", lambda: list(browser.rows()), ["camera-yard"])
+    browser.js("document.querySelector('[data-state=muted]').click()")
+    shows("another click shows all", lambda: len(browser.rows()), 5)
+
+
+def test_user_is_undisturbed(browser, scene):
+    """Uses the page while new failures change its banner every second."""
+    browser.looks(1280, "light")
+    scene.toggle("camera", "nas", "till")
+    browser.go(f"http://{scene.base}/")
+    browser.js("getSelection().selectAllChildren(document.querySelector('.problem a[href$=till]'))")
+    browser.wait_for_change("#verdict")
+    scene.toggle("attic")
+    shows("a fourth failure appears", lambda: browser.rows()["attic"], "down")
+    check("a selection survives updates", browser.js("return getSelection().toString()") == "till")
+
+    browser.js("document.querySelector('#verdict h2 a').focus()")
+    for _ in range(8):
+        browser.keys(TAB)
+        browser.js("window.chosen = document.activeElement")
+        browser.wait_for_change("#verdict")
+        check("the focus stays where Tab has put it", browser.js("return chosen === document.activeElement"))
+        if browser.js("return chosen.href").endswith("/nas"):
+            break
+    browser.keys(ENTER)
+    shows("Enter opens the chosen target", lambda: browser.js("return location.pathname"), "/target/nas")
+
+    browser.go(f"http://{scene.base}/")
+    point = browser.middle("#t-web a")
+    browser.mouse("mouseMoved", point)
+    browser.mouse("mousePressed", point)
+    browser.js("return new Promise(done => updates.addEventListener('parts', () => done()))")
+    browser.mouse("mouseReleased", point)
+    shows("a slow click opens its target", lambda: browser.js("return location.pathname"), "/target/web")
+    browser.mouse("mouseMoved", {"x": 0, "y": 0})
+
+
+def test_filtered_list(browser, scene):
+    """Leaves the list of what is down open, with the focus on a target that recovers, and then on one that is removed."""
+    browser.go(f"http://{scene.base}/?state=down")
+    browser.js("document.querySelector('#t-till a').focus()")
+    scene.toggle("attic", "till", "printer", "web")
+    down = dict.fromkeys(["camera", "nas", "printer", "web"], "down")
+    shows("the list follows, and the row with the focus shows its recovery", browser.rows, down | {"till": "up"})
+    check("that row keeps the focus", browser.js("return document.activeElement.matches('#t-till a')"))
+    shows("it isn't counted", lambda: browser.text("#filter-status"), "Only down: 4 of 6 targets · Show all")
+    browser.js("document.querySelector('#t-web a').focus()")
+    shows("it goes when the user leaves it", browser.rows, down)
+    del scene.targets["web"]
+    scene.reload()
+    shows("a removed target's row says so while it has the focus", lambda: browser.text("#t-web .state"), "Removed")
+    browser.js("document.activeElement.blur()")
+    shows("and then goes", lambda: "web" in browser.rows(), False)
+    scene.toggle("camera", "nas", "printer")
+
+
+def test_tab_and_restart(browser, scene):
+    """Watches the tab through a failure and a restart, during which a target is added and the failure lasts."""
+    icon = lambda: browser.js("return document.querySelector('[rel=icon]').href")
+    browser.go(f"http://{scene.base}/")
+    while_up = icon()
+    began = time.monotonic()
+    scene.services["nas"].toggle()
+    shows("the title follows the state", lambda: browser.js("return document.title"), "nas is down · Scene")
+    while_down = icon()
+    check("the icon follows the state", while_down != while_up)
+    until("the failure is stored", lambda: "nas is down" in read(f"http://{scene.base}/feed.atom"))
+
+    scene.stop()
+    stopped = time.monotonic()
+    shows("the title shows staleness", lambda: browser.js("return document.title").startswith("Not live since"), True)
+    check("the icon shows staleness", icon() not in (while_up, while_down))
+    scene.add("new")
+    gap_s = time.monotonic() - stopped
+    scene.start()
+    shows("a target that was added meanwhile gets its row", lambda: browser.rows().get("new"), "up")
+    shows("the icon is live again", icon, while_down)
+    scene.toggle("nas")
+    check_outage_length(scene, "nas", gap_s, time.monotonic() - began)
+
+
+def test_pause(browser, scene):
+    began = time.monotonic()
+    scene.toggle("new")
+    browser.go(f"http://{scene.base}/target/new")
+    scene.targets["new"]["paused"] = True
+    scene.reload()
+    paused = time.monotonic()
+    until("the pause lasts", lambda: "paused" in browser.text("h2") and time.monotonic() > paused + 6)
+    scene.targets["new"]["paused"] = False
+    scene.reload()
+    scene.toggle("new")
+    check_outage_length(scene, "new", 6, time.monotonic() - began)
+
+
+def check_outage_length(scene, target, gap_s, at_most_s):
+    """Checks that the latest outage has its length by the clock, with the part that wasn't measured."""
+
+    def seconds(text):
+        return sum(int(number) * (60 if unit == "min" else 1) for number, unit in re.findall(r"(\d+) (min|s)", text))
+
+    length = r"((?:\d+ (?:min|s) ?)+)"
+    sentence = rf"was down for {length}\(not measured for {length}of that\)"
+    for path, pattern in (("", rf">{target}</a><time[^>]*>[^<]*</time><span>{sentence}"), ("feed.atom", f"{target} {sentence}"),
+                          (f"target/{target}", rf"<time>{length}</time><span>not measured for {length}of that")):
+        found = until(f"/{path} has the outage of {target}", lambda: re.search(pattern, read(f"http://{scene.base}/{path}")))
+        whole, gap = seconds(found[1]), seconds(found[2])
+        # The last result before the gap counts for a few intervals.
+        check(f"/{path} gives the outage of {target} by the clock", gap_s - 4 <= gap <= whole <= at_most_s + 1, found[0])
+
+
+def test_back(browser, scene):
+    browser.go(f"http://{scene.base}/")
+    browser.js("document.querySelector('input').focus()")
+    browser.keys(" till ")
+    shows("spaces around a search don't matter", lambda: list(browser.rows()), ["till"])
+    check("nor do they in a link", 'id="t-till"' in read(f"http://{scene.base}/?q=+till+"))
+    browser.js("document.querySelector('#t-till a').click()")
+    until("the target's page opens", lambda: browser.text("h2").startswith("till is"))
+    check("without a token, it says how to get the buttons", "--http-token-file" in browser.text(".silence"))
+    browser.on("POST", "/back")
+    browser.js("document.querySelector('input').select()")
+    browser.keys("nas")
+    shows("typing filters after going back", lambda: list(browser.rows()), ["nas"])
+
+
+def test_dead_ends(browser):
+    scene = Scene("private", {"till": "shop", "web": "shop"}, "--http-token-file", "TOKEN")
+    browser.go(f"http://any:{TOKEN}@{scene.base}/target/web")
+    browser.js("document.querySelector('[data-for=\"24h\"]').click()")
+    until("the page shows the silence", lambda: browser.text("#silences time"))
+    scene.commands.run("unsilence", "web")
+    shows("nothing remains of a lifted silence", lambda: "Silenced" in browser.text("main"), False)
+
+    web = scene.targets.pop("web")
+    scene.reload()
+    shows("the page of a removed target says so", lambda: browser.text("h2"), "No target is named web")
+    scene.targets["web"] = web
+    scene.reload()
+    shows("it returns with the target", lambda: browser.text("h2"), "web is up")
+
+    browser.go(f"http://any:{GROUP_TOKEN}@{scene.base.replace('127.0.0.1', 'shop.test')}/")
+    check("a group's login shows its title", browser.text("h3") == "The Corner Shop", browser.text("h3"))
+    scene.write_token("shop.token", "another-token-of-the-shop")
+    shows("a page whose token was replaced asks for a login", lambda: browser.text("h2"), "Wrong token")
+    scene.write_token("shop.token", GROUP_TOKEN)
+    shows("it returns with the token", lambda: browser.text("h2"), "All 2 targets are up")
+    scene.stop()
+
+
+# Returns the open page and a fresh load of it, without the order and the folding of rows, and without
+# the measurements that differ from one second to the next.
+BOTH_VERSIONS = r"""
+const describe = (page) => {
+    const body = page.body.cloneNode(true);
+    const all = (css) => [...body.querySelectorAll(css)];
+    for (const it of all('script, .live, svg')) it.remove();
+    for (const it of all('.latency, .p50, .p95, .month, .tiles strong, .tiles small')) it.replaceChildren();
+    for (const it of all('details')) it.open = false;
+    const rows = all('.targets tbody tr, .site').map(row => row.closest('.card > details')?.firstChild.id + row.outerHTML);
+    for (const it of all('.targets, .site, .healthy, .sites details')) it.remove();
+    const groups = all('.card > details').map(group => (group.remove(), group.outerHTML));
+    const lines = [page.title, page.querySelector('[rel=icon]').href, ...rows.sort(), ...groups.sort(), ...body.innerHTML.trim().split('><')];
+    return lines.map(line => line.replace(/(\d+ min )?[\d.]+ (ms|s|min)\b/g, 'TIME'));
+};
+return fetch(location.origin + location.pathname + location.search, {headers: {Accept: 'text/html'}})
+    .then(response => response.text())
+    .then(text => [document, new DOMParser().parseFromString(text, 'text/html')].map(describe), () => [[], ['no answer']]);
+"""
+
+
+def make_random_change(scene, dice, kind):
+    name = dice.choice(sorted(scene.targets))
+    if kind == "fail or recover":
+        scene.toggle(*dice.sample(sorted(scene.targets), dice.randint(1, 8)), "t0")
+        return
+    if kind == "silence":
+        scene.commands.run("silence", name, "--for", "1h")
+        return
+    if kind == "restart":
+        scene.stop()
+        scene.services[name].toggle()
+    if kind in ("add", "restart"):
+        scene.add(f"t{len(scene.services)}", dice.choice(["shop", "office", None]))
+    if kind in ("remove", "restart") and name != "t0":
+        del scene.targets[name]
+    if kind == "edit":
+        moved, titled, paused = (scene.targets[name] for name in dice.sample(sorted(scene.targets)[1:], 3))
+        moved["group"] = "office" if moved.get("group") == "shop" else "shop"
+        titled["title"] = f"Title <{dice.randrange(100)}>"
+        paused["paused"] = not paused.get("paused")
+        scene.page["note"] = f"Note {dice.randrange(100)}"
+    if kind == "restart":
+        scene.start()
+    else:
+        scene.reload()
+
+
+def test_against_fresh_loads(browser):
+    """Leaves each kind of page open through random changes, and compares it with a fresh load after each."""
+    seed = int(os.environ.get("TCPMON_SEED", "1"))
+    dice = random.Random(seed)
+    groups = {f"t{number}": ["shop", "office", None][number % 3] for number in range(33)}
+    scene = Scene("random", groups, "--http-token-file", "TOKEN", "--http-public")
+    scene.toggle("t1", "t3")
+    # Each audience has a host name, because the browser keeps one login for each.
+    port = scene.base.rsplit(":", 1)[1]
+    browser.go(f"http://any:{TOKEN}@operator.test:{port}/login")
+    browser.go(f"http://any:{GROUP_TOKEN}@shop.test:{port}/login")
+    first_tab = browser.on("GET", "/window")
+    tabs = {}
+    for host, path in (("operator", ""), ("operator", "?state=down"), ("operator", "target/t0"), ("operator", "site/local"),
+                       ("public", ""), ("public", "?q=t1"), ("shop", ""), ("shop", "target/t0")):
+        tab = tabs[f"{host}: /{path}"] = browser.on("POST", "/window/new", type="tab")["handle"]
+        browser.on("POST", "/window", handle=tab)
+        browser.go(f"http://{host}.test:{port}/{path}")
+        browser.js("window.same = true")
+        check(f"{host}: /{path} is for its audience", ("public view" in browser.text("header")) == (host == "public"))
+
+    def differences():
+        shown, fresh = browser.js(BOTH_VERSIONS)
+        return [pair for pair in itertools.zip_longest(shown, fresh) if pair[0] != pair[1]][:2]
+
+    kinds = ["fail or recover"] * 3 + ["add", "remove", "edit", "silence", "restart"]
+    dice.shuffle(kinds)
+    for step, kind in enumerate(kinds):
+        make_random_change(scene, dice, kind)
+        for name, tab in tabs.items():
+            browser.on("POST", "/window", handle=tab)
+            shows(f"seed {seed}, step {step} ({kind}): {name} is like a fresh load", differences, [])
+    for name, tab in tabs.items():
+        browser.on("POST", "/window", handle=tab)
+        check(f"{name} was never reloaded", browser.js("return window.same === true"))
+        browser.on("DELETE", "/window")
+    browser.on("POST", "/window", handle=first_tab)
+    scene.stop()
+
+
+def test_open_page(browser):
+    scene = Scene("open", dict.fromkeys(["attic", "camera", "nas", "printer", "till", "web"]))
+    test_user_is_undisturbed(browser, scene)
+    test_filtered_list(browser, scene)
+    test_tab_and_restart(browser, scene)
+    test_pause(browser, scene)
+    test_back(browser, scene)
+    scene.stop()
+    test_dead_ends(browser)
+    test_against_fresh_loads(browser)
 
 
 def test_hostile_names(browser):
@@ -310,8 +687,9 @@ def test_hostile_names(browser):
     flaky.kill()
     until("the fold names the failed target", lambda: text("details.healthy summary b"))
     check("a folded title stays text", text("details.healthy summary b") == "Down: " + hostile, text("details.healthy summary"))
-    browser.js("const field=document.querySelector('input');field.value=arguments[0];field.dispatchEvent(new Event('input'))", hostile)
-    check("the filter stays text", hostile in text("#filter-status"), text("#filter-status"))
+    browser.js("document.querySelector('input').focus()")
+    browser.keys(hostile)
+    shows("the filter stays text", lambda: hostile.lower() in text("#filter-status"), True)
     check("no update of the status page adds an element", not text(".hostile"))
     browser.go(f"http://{base}/target/tv")
     start(RELEASE / "tcpmon-server", "--quiet", "--listen", flaky_at)
@@ -478,6 +856,7 @@ def main():
     test_without_script(browser, base)
     test_log_and_requests(browser, base)
     test_hostile_names(browser)
+    test_open_page(browser)
     second, second_manager = start_second(command)
     start_proxy(status=base, second=second)
     for host in ("127.0.0.1", "pi.test"):

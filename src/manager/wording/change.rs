@@ -520,7 +520,7 @@ fn length_by_clock(board: &Board, change: &Change, names: Names<'_>) -> Option<S
         unreachable.overlap_ms(change.was.since, change.is.since).min(change.uncounted_ms);
     let is_interrupted = change.was.condition == Condition::Down && unreachable_ms > 0;
     (is_interrupted && !names.is_log())
-        .then(|| describe_outage_length(millis(change.counted()), unreachable_ms))
+        .then(|| describe_outage_length(millis(change.counted()), unreachable_ms, 0))
 }
 
 /// Returns for how long a target was down, if `change` ends an alert about several of its outages.

@@ -75,6 +75,8 @@ pub struct Outage {
     pub ms: u64,
     /// How many milliseconds of the outage are no downtime, because a dependency was down too.
     pub unreachable_ms: u64,
+    /// How many milliseconds of the outage are no downtime, because there were no results.
+    pub unmeasured_ms: u64,
     /// The failure that started the outage, if known. Its text is untrusted and not escaped.
     pub cause: Option<Failure>,
     /// The agents that saw the target down, sorted by name.
@@ -848,7 +850,21 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let changes = self.changes(target, None, from, selection);
         let unreachable_ms =
             periods_in(&changes, &[State::Unreachable]).overlap_ms(from, span.until);
-        Outage { target: target.clone(), from, until, ms, unreachable_ms, cause, agents, traces }
+        // Results that are missing at the end of an ongoing outage may only be on their way.
+        let unmeasured = periods_in(&changes, &[State::Stale, State::Unknown]);
+        let gaps = unmeasured.within(span).filter(|gap| until.is_some() || gap.until < span.until);
+        let unmeasured_ms = gaps.map(|gap| gap.until.0 - gap.from.0).sum();
+        Outage {
+            target: target.clone(),
+            from,
+            until,
+            ms,
+            unreachable_ms,
+            unmeasured_ms,
+            cause,
+            agents,
+            traces,
+        }
     }
 
     /// Returns the failure with which an `outage` began for those of its `agents` that `selection` may

@@ -94,8 +94,9 @@ pub fn own_notes(view: &View, status: &TargetStatus<'_>) -> Vec<String> {
         return Vec::new();
     };
 
-    let mut parts =
-        Vec::from_iter(reason(status).map(|text| truncate(&text, TEXT_LEN_MAX).to_string()));
+    // The state of a job that is waiting says all that its error does.
+    let reason = reason(status).filter(|_| status.status() != Status::Waiting);
+    let mut parts = Vec::from_iter(reason.map(|text| truncate(&text, TEXT_LEN_MAX).to_string()));
     if status.state == State::Slow {
         let rules = operator.fleet.rules_of(operator.config(target));
         parts.extend(describe_slow_criteria(&rules, status.loss, |limit: Duration| {
@@ -301,34 +302,15 @@ impl<'v> Table<'v> {
         html!("{}{} per bar", optional(format!("last {total}, ")), format_elapsed(length))
     }
 
-    /// Returns the headings of the two uptime columns. The first is empty while the history is short.
-    fn uptime_headings(&self) -> [Html; 2] {
-        let window = format_window(30, self.age);
-        if self.has_short_history() {
-            let window = if self.age.is_zero() { "" } else { &window };
-            return [Html::default(), html!("uptime {}", window)];
-        }
-        [html!("uptime 24 h"), html!("<span class=\"narrow-only\">uptime </span>{}", window)]
-    }
-
-    /// Returns the opening tags of a table, with the header row that screen readers use. Its uptime
-    /// columns take their names from the visible headings, which are kept up to date.
-    pub fn head(&self) -> Html {
-        let [day, month] = self.uptime_headings().map(|heading| heading.without_tags());
-        html!(
-            "<table class=\"targets\"><thead class=\"screen-reader\"><tr>\
-             <th>Name<th>State<th>Latency now, ms<th class=\"p50\">p50<th class=\"p95\">p95\
-             <th class=\"day\" aria-labelledby=\"day-heading\">{}\
-             <th aria-labelledby=\"month-heading\">{}<th>Latest</thead><tbody>\n",
-            if day.is_empty() { html!("uptime 24 h") } else { day },
-            month
-        )
-    }
-
     /// Adds the column headings. `first` is the heading of the name column, and `bars` is the
     /// heading of the uptime bars.
     pub fn add_column_headings(&self, page: &mut Page, first: Html, bars: Html) {
-        let [day_heading, month_heading] = self.uptime_headings();
+        let window = format_window(30, self.age);
+        let (day_heading, month_heading) = if self.has_short_history() {
+            (Html::default(), html!("uptime {}", if self.age.is_zero() { "" } else { &window }))
+        } else {
+            (html!("uptime 24 h"), html!("<span class=\"narrow-only\">uptime </span>{}", window))
+        };
         page.html += html!(
             "<div class=\"headings\">{}<span class=\"state\"></span><span class=\"latency\">ms now</span>\
              <span class=\"p50\">p50</span><span class=\"p95\">p95</span>",
@@ -424,6 +406,17 @@ impl<'v> Table<'v> {
         let text = Html::join(parts, " · ");
         if text.is_empty() { text } else { element("span", text) }
     }
+}
+
+/// Returns the opening tags of a table, with the header row that screen readers use. Its uptime
+/// columns take their names from the visible headings.
+pub fn table_head() -> Html {
+    html!(
+        "<table class=\"targets\"><thead class=\"screen-reader\"><tr>\
+         <th>Name<th>State<th>Latency now, ms<th class=\"p50\">p50<th class=\"p95\">p95\
+         <th class=\"day\" aria-labelledby=\"day-heading\">uptime 24 h\
+         <th aria-labelledby=\"month-heading\">uptime<th>Latest</thead><tbody>"
+    )
 }
 
 /// Returns whether a target's address stands below its row, because its state takes that place.

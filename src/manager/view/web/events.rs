@@ -95,7 +95,8 @@ fn item(view: &View, ended: &Ended<'_>) -> Html {
     let was_off = is_outage && view.find(name.as_str()).is_some_and(|it| it.overall.has_alerts_off);
     let mut text = if was_off { format!("was {}", Status::Off) } else { words.to_string() };
     let unreachable_ms = finished.iter().map(|outage| outage.unreachable_ms).sum();
-    let length = describe_outage_length(millis(total), unreachable_ms);
+    let unmeasured_ms = finished.iter().map(|outage| outage.unmeasured_ms).sum();
+    let length = describe_outage_length(millis(total), unreachable_ms, unmeasured_ms);
     if count > 1 {
         text += &format!(" {count} times, for {length} in total");
     } else if !total.is_zero() {

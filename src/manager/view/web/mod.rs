@@ -12,6 +12,7 @@ mod chart_range;
 mod components;
 mod events;
 mod latency_chart;
+mod live;
 mod metrics;
 pub mod open_problems;
 mod outages;
@@ -37,7 +38,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use self::page::Page;
+use self::page::Parts;
 use self::public_names::DisplayNames;
 use self::query::{Query, Topic};
 use self::view::{ListedTarget, View};
@@ -51,7 +52,7 @@ use crate::manager::history::trends::Trends;
 use crate::manager::runtime::Core;
 use crate::model::{Name, Wall};
 use crate::net::http::access::{self, Access, Grant};
-use crate::net::http::reply::Reply;
+use crate::net::http::reply::{EVENTS, Reply};
 use crate::net::http::request::Request;
 use crate::net::http::server::{self, Answer};
 use crate::sys::clock;
@@ -232,15 +233,16 @@ impl Web {
 }
 
 /// Returns the page for a query, from the view's cache if possible.
-fn cached_page(view: &View, query: &Query) -> Result<Arc<Page>> {
+fn cached_page(view: &View, query: &Query) -> Result<Arc<Parts>> {
     if let Some(page) = lock(&view.pages).get(query) {
         return Ok(Arc::clone(page));
     }
-    let page = Arc::new(match &query.topic {
+    let content = match &query.topic {
         Topic::Fleet => status_page::render(view, query),
         Topic::Target(name) => target_page::render(view, query, name)?,
         Topic::Site(name) => site_page::render(view, query, name)?,
-    });
+    };
+    let page = Arc::new(page::frame(view, query, content));
     let mut cache = lock(&view.pages);
     if cache.len() < PAGES_MAX {
         cache.insert(query.clone(), Arc::clone(&page));
@@ -269,16 +271,18 @@ fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
         return Ok(handle(web).into());
     }
 
-    let grant = web.grant(request)?;
+    let grant = web.grant(request);
+    let is_live = matches!(handler, Some(Handler::Page)) && request.query("live").is_some();
+    // An open page learns from its stream that it has lost its access.
+    if is_live && (grant.is_ok() || page::accepts(request, EVENTS)) {
+        return Ok(live::stream_updates(web, request));
+    }
+    let grant = grant?;
     let is_operator = grant == Grant::Everything;
-    let has_login = web.access.has_login();
     let reply = match handler {
-        Some(Handler::Login) if has_login => redirect::login(&grant, request),
-        Some(Handler::Page) if request.query("live").is_some() => {
-            return Ok(page::stream_updates(web, grant, request));
-        }
+        Some(Handler::Login) if web.access.has_login() => redirect::login(&grant, request),
         Some(Handler::Page) => {
-            match page::document(&web.view(&grant), &Query::from_request(request), has_login) {
+            match page::document(&web.view(&grant), &Query::from_request(request)) {
                 Err(error) if error.status == 404 => {
                     redirect::from_missing_page(web, &grant, request).ok_or(error)
                 }

@@ -193,7 +193,10 @@ fn entry_xml(manager: Id, outage: &Outage, public_name: &Name, title: &str) -> H
     let state = match outage.until {
         None => "is down".to_string(),
         Some(_) => {
-            format!("was down for {}", describe_outage_length(outage.ms, outage.unreachable_ms))
+            format!(
+                "was down for {}",
+                describe_outage_length(outage.ms, outage.unreachable_ms, outage.unmeasured_ms)
+            )
         }
     };
 
@@ -243,6 +246,7 @@ mod tests {
             until: long_ms.map(|ms| Wall(FROM + ms)),
             ms: long_ms.unwrap_or(5_000),
             unreachable_ms: 0,
+            unmeasured_ms: 0,
             cause: Some(Failure {
                 why: FailureKind::Mismatch,
                 text: "expected \"<b>&\u{1b}\u{ffff}\"".into(),

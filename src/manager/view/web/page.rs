@@ -1,26 +1,20 @@
-//! The HTML document around every page, and the event stream that updates an open page.
+//! The HTML document around every page.
 //!
 //! A page is self-contained: its style and script are inline, and its content security policy
 //! forbids loading anything else. It works without JavaScript. Links are relative, so that it can
 //! be served under any path.
 
 use std::collections::BTreeMap;
-use std::io::ErrorKind;
-use std::sync::{Arc, LazyLock};
-use std::time::Duration;
+use std::sync::LazyLock;
 
 use super::query::{Query, Topic};
 use super::{Result, View, Web, cached_page};
 use crate::base::crypto::{base64_string, sha256};
 use crate::base::html::{Html, element, html};
-use crate::base::json::Field;
-
 use crate::manager::view::locations::StateClass;
 use crate::net::http::access::Grant;
 use crate::net::http::reply::{HTML, Reply};
 use crate::net::http::request::Request;
-use crate::net::http::server::Answer;
-use crate::sys::clock;
 
 /// The style of every page. A later file may override an earlier one. Those in `display` are also
 /// part of the report.
@@ -41,14 +35,17 @@ const STYLE: &str = concat!(
 /// The script of every page. A file may use what the earlier ones declare.
 const SCRIPT: &str = concat!(
     include_str!("script/common.js"),
+    include_str!("script/morph.js"),
+    include_str!("script/render.js"),
+    include_str!("script/live.js"),
     include_str!("script/filter.js"),
     include_str!("script/bars.js"),
     include_str!("script/silence.js"),
-    include_str!("script/live.js"),
 );
-/// Interval between the live updates sent to the browser. An update is sent even if nothing has
-/// changed, as a keepalive.
-const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
+/// The key of the outline among a page's [`Parts`].
+const OUTLINE: &str = "";
+/// Stands on both sides of a part's ID in the outline. Neither markup nor escaped text contains it.
+const PLACEHOLDER: &str = "<>";
 
 /// The content security policy, which allows only the inline style and script, and requests to the
 /// same origin.
@@ -70,13 +67,15 @@ pub struct Page {
     title: Html,
     /// The overall status that the page reports, which sets the icon's colour.
     class: Option<StateClass>,
+    /// The content, with a placeholder for each of the `parts`.
     pub html: Html,
-    cells: Cells,
+    parts: Parts,
 }
 
-/// The parts of a page that are updated in place, keyed by `(element ID, index)`. Index 0 holds the
-/// element's `class` attribute, and index `n` holds the content of its `n`th child.
-type Cells = BTreeMap<(String, u64), String>;
+/// The markup of a document: the elements that change often by their IDs, and the outline around them.
+///
+/// An open page follows any change. One of the outline just costs the browser more.
+pub type Parts = BTreeMap<String, String>;
 
 impl Page {
     /// Adds the banner that shows the overall status, and sets the page title to `heading` without
@@ -95,7 +94,7 @@ impl Page {
         self.add_live_element("verdict", &format!("verdict {class}"), "section", &children);
     }
 
-    /// Adds an element whose class and children can be updated individually. Each child is given as
+    /// Adds an element that is one of the page's [`Parts`]. Each child is given as
     /// a pair: its tag name with any attributes, and its HTML content.
     pub fn add_live_element(
         &mut self,
@@ -104,31 +103,21 @@ impl Page {
         tag: &'static str,
         children: &[(&'static str, Html)],
     ) {
-        let element = self.register_live_element(id, class, tag, children);
-        self.html += element;
-    }
-
-    /// Like [`Page::add_live_element`], but returns the element for the caller to place.
-    pub(super) fn register_live_element(
-        &mut self,
-        id: &str,
-        class: &str,
-        tag: &'static str,
-        children: &[(&'static str, Html)],
-    ) -> Html {
-        self.cells.insert((id.to_string(), 0), class.to_string());
-        let mut inner_html = Html::default();
-        for (index, (child_tag, content)) in (1..).zip(children) {
-            inner_html += element(child_tag, content);
-            self.cells.insert((id.to_string(), index), content.clone().into_string());
-        }
-        html!("<{} id=\"{}\" class=\"{}\">{}</{}>", tag, id, class, inner_html, tag)
+        let content: Html = children.iter().map(|(tag, content)| element(tag, content)).collect();
+        let markup = html!("<{} id=\"{}\" class=\"{}\">{}</{}>", tag, id, class, content, tag);
+        self.parts.insert(id.to_string(), markup.into_string());
+        self.html += html!("<>{}<>", id);
     }
 }
 
 /// Renders a page as a complete document.
-pub fn document(view: &View, query: &Query, has_login: bool) -> Result {
-    let page = cached_page(view, query)?;
+pub fn document(view: &View, query: &Query) -> Result {
+    let parts = cached_page(view, query)?;
+    Ok(with_document(Reply::new(HTML, ""), &parts))
+}
+
+/// Puts the header and the footer around the content of a page.
+pub fn frame(view: &View, query: &Query, mut page: Page) -> Parts {
     // The relative path to the status page.
     let root = if query.topic == Topic::Fleet { "./" } else { "../" };
     let report = || (report_path(view), "monthly report");
@@ -143,7 +132,7 @@ pub fn document(view: &View, query: &Query, has_login: bool) -> Result {
     }
 
     let public_notice = match view.grant {
-        Grant::Public if has_login => {
+        Grant::Public if view.has_login => {
             html!(
                 "<p>This is the public view. <a href=\"{}login\">Log in</a> to see addresses, locations and reasons.</p>",
                 root
@@ -156,7 +145,7 @@ pub fn document(view: &View, query: &Query, has_login: bool) -> Result {
     };
 
     let now = view.zone.local(view.now);
-    let text = html!(
+    let outline = html!(
         include_str!("page.html"),
         title = page.title,
         root = root,
@@ -167,7 +156,6 @@ pub fn document(view: &View, query: &Query, has_login: bool) -> Result {
             Some(StateClass::Up) => "38a272",
             _ => "5d6571",
         },
-        style = Html::literal(STYLE),
         note = match query.topic {
             Topic::Fleet => Html::text(view.note()),
             Topic::Target(_) | Topic::Site(_) => html!("<a href=\"../\">All targets</a>"),
@@ -180,9 +168,9 @@ pub fn document(view: &View, query: &Query, has_login: bool) -> Result {
         main = page.html,
         version = env!("CARGO_PKG_VERSION"),
         links = links,
-        script = Html::literal(SCRIPT),
     );
-    Ok(with_html(Reply::new(HTML, ""), text))
+    page.parts.insert(OUTLINE.to_string(), outline.into_string());
+    page.parts
 }
 
 /// Returns the path of the last month's report, or of this month's if monitoring began only then.
@@ -195,8 +183,8 @@ fn report_path(view: &View) -> &'static str {
     if is_old { "report" } else { "report?month=this" }
 }
 
-pub fn accepts_html(request: &Request) -> bool {
-    request.header("accept").is_some_and(|types| types.contains("text/html"))
+pub fn accepts(request: &Request, media_type: &str) -> bool {
+    request.header("accept").is_some_and(|types| types.contains(media_type))
 }
 
 /// Returns the relative path from the requested page to the status page.
@@ -205,15 +193,18 @@ pub fn root_of(request: &Request) -> String {
     format!("./{}", "../".repeat(depth))
 }
 
-/// For browsers, turns a 401 or 404 response into an HTML page with helpful links. The page reveals
-/// nothing about the fleet.
+/// For browsers, turns a 401 or 404 response into an HTML page.
 pub fn error_page(web: &Web, request: &Request, reply: Reply) -> Reply {
-    if !accepts_html(request) {
-        return reply;
+    match dead_end(web, request, reply.status) {
+        Some(parts) if accepts(request, "text/html") => with_document(reply, &parts),
+        _ => reply,
     }
+}
 
+/// Returns the page with helpful links for the `status` 401 or 404. It reveals nothing about the fleet.
+pub fn dead_end(web: &Web, request: &Request, status: u16) -> Option<Parts> {
     let root = root_of(request);
-    let (heading, links) = match reply.status {
+    let (heading, links) = match status {
         401 => {
             let has_token = request.header("authorization").is_some();
             let heading = if has_token { "Wrong token" } else { "This page needs a token" };
@@ -235,83 +226,28 @@ pub fn error_page(web: &Web, request: &Request, reply: Reply) -> Reply {
             }
             (heading, links)
         }
-        _ => return reply,
+        _ => return None,
     };
-    let text = html!(
-        include_str!("dead_end.html"),
-        heading = heading,
-        style = Html::literal(STYLE),
-        links = links
-    );
-    with_html(reply, text)
+    let outline = html!(include_str!("dead_end.html"), heading = heading, links = links);
+    Some(Parts::from([(OUTLINE.to_string(), outline.into_string())]))
 }
 
-/// Sets the body of `reply` to an HTML document, and adds the security headers.
-fn with_html(reply: Reply, document: Html) -> Reply {
-    with_policy(reply.with_body(HTML, document.into_string()), &POLICY)
+/// Sets the body of `reply` to the document that consists of `parts`, and adds the security headers.
+fn with_document(reply: Reply, parts: &Parts) -> Reply {
+    let mut document = String::new();
+    for (index, text) in parts[OUTLINE].split(PLACEHOLDER).enumerate() {
+        match text {
+            _ if index % 2 == 0 => document += text,
+            // These aren't among the parts, because an open page has them already.
+            "style" => document += &format!("<style>{STYLE}</style>"),
+            "script" => document += &format!("<script>{SCRIPT}</script>"),
+            id => document += &parts[id],
+        }
+    }
+    with_policy(reply.with_body(HTML, document), &POLICY)
 }
 
 /// Adds a content security policy to `reply`, and forbids framing.
 pub fn with_policy(reply: Reply, policy: &str) -> Reply {
     reply.with_header("Content-Security-Policy", policy).with_header("X-Frame-Options", "DENY")
-}
-
-/// Streams the changed page fragments as JSON once a second. The first event contains every
-/// fragment, because the client's page may be out of date.
-///
-/// The stream ends once `request` no longer has the access level `grant`, for example because its
-/// token was replaced.
-pub fn stream_updates(web: &Arc<Web>, grant: Grant, request: &Request) -> Answer {
-    let web = Arc::clone(web);
-    let query = Query::from_request(request);
-    let request = request.clone();
-    Answer::Events(Box::new(move |events| {
-        let mut sent = Arc::new(Page::default());
-        loop {
-            if !web.grant(&request).is_ok_and(|current| current == grant) {
-                return Err(ErrorKind::PermissionDenied.into());
-            }
-            // End the stream if the page's target has been removed. Otherwise this loop would have
-            // nothing to write, and so would never notice that the client has disconnected.
-            let page = cached_page(&web.view(&grant), &query).map_err(|_| ErrorKind::NotFound)?;
-            events.send("cells", &changed_cells(&sent.cells, &page.cells).json())?;
-            sent = page;
-            clock::sleep(UPDATE_INTERVAL);
-        }
-    }))
-}
-
-/// Returns the page fragments in `cells` that differ from those already `sent` to the browser. If
-/// fragments were added or removed, the result also includes a link that asks the user to reload.
-fn changed_cells(sent: &Cells, cells: &Cells) -> Cells {
-    let changed = cells.iter().filter(|(key, content)| sent.get(*key) != Some(*content));
-    let mut changes: Cells = changed.map(|(key, content)| (key.clone(), content.clone())).collect();
-    if !sent.is_empty() && !sent.keys().eq(cells.keys()) {
-        let prompt = "<a href=\"\">The targets have changed: reload</a>";
-        changes.insert(("reload-notice".to_string(), 1), prompt.to_string());
-    }
-    changes
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_cells_that_changed_are_sent() {
-        let page = |rows: &[(&str, &str)]| {
-            let mut page = Page::default();
-            for (id, latency) in rows {
-                page.add_live_element(id, "up", "tr", &[("td", Html::text(latency))]);
-            }
-            page.cells
-        };
-        let first = page(&[("t-a", "7"), ("t-b", "3")]);
-        assert_eq!(changed_cells(&Cells::new(), &first), first);
-        assert_eq!(changed_cells(&first, &first), Cells::new());
-        let next = page(&[("t-a", "8"), ("t-b", "3")]);
-        assert_eq!(changed_cells(&first, &next).json(), r#"[[["t-a",1],"8"]]"#);
-        let gone = changed_cells(&next, &page(&[("t-a", "8")])).json();
-        assert!(gone.starts_with(r#"[[["reload-notice",1],"<a "#), "{gone}");
-    }
 }

@@ -30,6 +30,8 @@ pub struct Query {
     pub by: Series,
     /// The page number, starting at 1.
     pub page: usize,
+    /// The comma-separated IDs of the rows that an open page still shows because the user is on them.
+    pub held_rows: String,
 }
 
 impl Query {
@@ -48,10 +50,11 @@ impl Query {
         Query {
             topic,
             range: ChartRange::all().find(|known| Some(known.as_str()) == range),
-            search: request.query("q").unwrap_or_default().to_lowercase(),
+            search: request.query("q").unwrap_or_default().trim().to_lowercase(),
             state: request.query("state").and_then(StateClass::from_word),
             by: if by_day { Series::Days } else { Series::Hours },
             page: page.unwrap_or(1).max(1),
+            held_rows: request.query("live").unwrap_or_default().to_string(),
         }
     }
 

@@ -7,7 +7,7 @@
 use std::slice::from_ref;
 
 use super::Web;
-use super::page::{accepts_html, root_of};
+use super::page::{accepts, root_of};
 use crate::model::maintenance::Pattern;
 use crate::net::http::access::{self, Grant};
 use crate::net::http::reply::Reply;
@@ -20,7 +20,7 @@ const PAGES: [&str; 2] = ["target/", "site/"];
 /// it is the same whether or not the name exists.
 pub fn from_missing_page(web: &Web, grant: &Grant, request: &Request) -> Option<Reply> {
     let (page, name) =
-        split_page(request.path.strip_prefix('/')?).filter(|_| accepts_html(request))?;
+        split_page(request.path.strip_prefix('/')?).filter(|_| accepts(request, "text/html"))?;
     let root = root_of(request);
     match grant {
         Grant::Public if web.access.has_login() => {

@@ -16,23 +16,22 @@ pub struct Offer<'a> {
     pub has_until_up: bool,
 }
 
-/// Adds the buttons that set a silence, if the audience can do that.
+/// Adds the buttons that set a silence, or tells the operator how to get them.
 pub fn add_buttons(page: &mut Page, view: &View, offer: &Offer<'_>) {
     if !can_silence(view) {
+        if view.operator.is_some() {
+            page.html += html!(
+                "<section class=\"section silence\"><small>For buttons that silence alerts, start the manager with <code>--http-token-file</code>.</small></section>"
+            );
+        }
         return;
     }
     let until_up = offer.has_until_up.then(|| element("button data-for=\"up\"", "until up"));
-    let until_up = page.register_live_element(
-        "until-up",
-        "",
-        "span",
-        &[("span", until_up.unwrap_or_default())],
-    );
     page.html += html!(
         include_str!("silence.html"),
         target = offer.pattern,
         heading = offer.heading,
-        until_up = until_up
+        until_up = until_up.unwrap_or_default()
     );
 }
 
@@ -90,7 +89,12 @@ fn row_link(view: &View, status: &TargetStatus<'_>, duration: &str, label: &str)
         return Html::default();
     }
     let data = html!("data-target=\"{}\" data-for=\"{}\"", status.name, duration);
-    html!("<a href=\"target/{}#s\" {}>{}</a> <small></small>", status.name, data, label)
+    html!(
+        "<a href=\"target/{}#s\" {}>{}</a> <small role=\"status\"></small>",
+        status.name,
+        data,
+        label
+    )
 }
 
 /// Formats a period such as `until 14:00 CET`, with its start if that is still to come.

@@ -238,13 +238,12 @@ fn unmeasured_note(view: &View) -> Html {
     html!("Internet is {} at {}. {}", NOT_MEASURED, format_list(&titles, NAMED_MAX), REMEDY)
 }
 
-/// Adds a section that lists the outages at the agents' locations, ongoing ones first. The section
-/// is empty if there are no outages.
+/// Adds a section that lists the outages at the agents' locations, ongoing ones first, if there
+/// are any.
 pub fn add_outages(page: &mut Page, view: &View, sites: &[SiteReport]) {
     let mut outages = newest_outages(sites);
     outages.compact_sort_by_key(|(site, outage)| site.end_of(outage).is_some());
     if outages.is_empty() {
-        page.add_live_element("site-outages", "", "section", &[("section", Html::default())]);
         return;
     }
 

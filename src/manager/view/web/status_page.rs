@@ -2,11 +2,12 @@
 //! (worst first), and recent events.
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::time::Duration;
 
 use super::components::{
     TEXT_LEN_MAX, Table, UptimeSummary, describe_excuse, format_elapsed, list_or_message, optional,
-    shows_address_below,
+    shows_address_below, table_head, target_link,
 };
 use super::page::Page;
 use super::query::Query;
@@ -18,7 +19,7 @@ use crate::base::html::{Html, element, html};
 use crate::base::sort::CompactSort;
 use crate::base::text::{capitalise, format_list, truncate};
 use crate::manager::alerts::receiver::Receiver;
-use crate::manager::board::{OverallStatus, TargetStatus};
+use crate::manager::board::{OverallStatus, RowStatus, TargetStatus};
 use crate::manager::view::locations::{StateClass, class};
 use crate::manager::view::tally::Tally;
 use crate::model::stats::charts::Series;
@@ -40,6 +41,8 @@ const EXCUSES_MAX: usize = 3;
 const DOWN_NAMES_MAX: usize = 3;
 /// Maximum number of names in a group heading's list of the targets that are not down.
 const OTHER_NAMES_MAX: usize = 12;
+/// The focus, the pointer and each end of a selection can hold a row.
+const HELD_ROWS_MAX: usize = 4;
 pub const HOUR: Duration = Duration::from_secs(3600);
 
 /// A target on the current page.
@@ -62,6 +65,7 @@ pub fn render(view: &View, query: &Query) -> Page {
     }
     if !view.targets.is_empty() {
         add_targets(&mut page, &table, query);
+        add_held_rows(&mut page, &table, query);
     }
 
     if let Some(operator) = &view.operator {
@@ -142,24 +146,36 @@ fn add_targets(page: &mut Page, table: &Table<'_>, query: &Query) {
     let targets =
         sort_by_section(view, pages.nth(query.page - 1).unwrap_or_default().iter().copied());
 
-    let agent_rows = view.rows(&targets);
+    add_groups(page, table, query, &target_rows(&targets, &view.rows(&targets)));
+    page.html += pagination(query, page_count);
+}
+
+/// Renders the rows that an open page holds for its user, without giving them a place on the page.
+fn add_held_rows(page: &mut Page, table: &Table<'_>, query: &Query) {
+    let ids = query.held_rows.split(',').take(HELD_ROWS_MAX);
+    let targets = Vec::from_iter(ids.filter_map(|id| table.view.find(id.strip_prefix("t-")?)));
+    let outline = mem::take(&mut page.html);
+    add_table(page, table, &target_rows(&targets, &table.view.rows(&targets)));
+    page.html = outline;
+}
+
+fn target_rows<'v>(
+    targets: &[&'v ListedTarget],
+    agent_rows: &'v [Vec<RowStatus>],
+) -> Vec<TargetRow<'v>> {
     let mut rows = Vec::new();
-    for (target, agent_rows) in targets.iter().zip(&agent_rows) {
+    for (target, agent_rows) in targets.iter().zip(agent_rows) {
         if let Some(status) = TargetStatus::from_rows(agent_rows.iter()) {
             rows.push(TargetRow { status, target });
         }
     }
-    add_groups(page, table, query, &rows);
-    page.html += pagination(query, page_count);
+    rows
 }
 
 /// Adds the search form, the column headings and a description of any active filter.
 fn add_filter_bar(page: &mut Page, query: &Query, table: &Table<'_>, match_count: usize) {
-    // Enable client-side filtering only if this page lists every target.
-    let shows_all = !query.has_filter() && match_count <= ROWS_MAX;
     let form = html!(
-        "<form role=\"search\"{}><input type=\"search\" name=\"q\" value=\"{}\" maxlength=\"100\" aria-label=\"Filter targets\" placeholder=\"Filter by name, address or tag\"></form>",
-        if shows_all { " data-lists-all" } else { "" },
+        "<form role=\"search\"><input type=\"search\" name=\"q\" value=\"{}\" maxlength=\"100\" aria-label=\"Filter targets\" placeholder=\"Filter by name, address or tag\"></form>",
         query.search
     );
     let [hours, days] = [Series::Hours, Series::Days].map(|unit| {
@@ -233,7 +249,7 @@ fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetR
         }
 
         if has_headings {
-            page.html += html!("</details>\n");
+            page.html += html!("</details>");
         }
     }
     page.html += html!("</div>");
@@ -265,26 +281,13 @@ fn add_table<'r>(
     table: &Table<'_>,
     rows: impl IntoIterator<Item = &'r TargetRow<'r>>,
 ) {
-    page.html += table.head();
+    page.html += table_head();
     for TargetRow { status, target } in rows {
         let name = status.name;
-        let mut keywords = table.view.tags(target).join(" ");
-        let title = table.view.title_of(name);
-        if title != name.as_str() {
-            keywords += &format!(" {name}");
-        }
-        let mut address = table.view.address(target);
-        // The line below a target with a problem has its address already. Keep the address among
-        // the keywords, so that the page's filter still finds it.
-        if let Some(address) = address.take_if(|_| shows_address_below(status)) {
-            keywords += &format!(" {address}");
-        }
-        let keywords = match keywords.trim() {
-            "" => Html::default(),
-            words => html!(" data-keywords=\"{}\"", words),
-        };
-        let link = html!("<a href=\"target/{}\"{}>{}</a>", name, keywords, title);
-        let heading = link + element("small", address.unwrap_or_default());
+        // The line below a target with a problem has its address already.
+        let address = table.view.address(target).filter(|_| !shows_address_below(status));
+        let heading =
+            target_link(table.view, name, "") + element("small", address.unwrap_or_default());
         let notes = [table.detail_line(status), silence::row_action(table.view, status)];
         let cells = [heading, Html::join(notes, " ")];
         table.add_row(page, &format!("t-{name}"), cells, status, None);

@@ -6,7 +6,7 @@ use super::chart_range::{add_chart, default_range};
 use super::components::{
     TEXT_LEN_MAX, Table, UptimeSummary, describe_cause, describe_excuse, format_elapsed,
     format_elapsed_coarse, format_uptime, format_window, latency_tile, list_item, list_or_message,
-    notes_html, optional, seen_by, tile, time_element, uptime_tiles,
+    notes_html, optional, seen_by, table_head, tile, time_element, uptime_tiles,
 };
 use super::page::Page;
 use super::query::Query;
@@ -25,7 +25,7 @@ use crate::model::maintenance::Pattern;
 
 use crate::model::stats::charts::{Probes, Series};
 use crate::model::stats::percent;
-use crate::model::wording::{RunResult, Status, predicate};
+use crate::model::wording::{RunResult, Status, describe_outage_gaps, predicate};
 use crate::model::{Name, Trust};
 
 const OUTAGES_MAX: usize = 20;
@@ -114,7 +114,8 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
     let heading = html!("{} {}", view.title_of(status.name), state);
 
     let mut labels = Vec::from_iter(view.address(target));
-    labels.extend(view.group(target).into_iter().chain(view.tags(target)).map(Name::to_string));
+    labels.extend(view.group(target).and_then(|_| view.section_title(&target.section)));
+    labels.extend(view.tags(target).iter().map(Name::to_string));
 
     let mut parts = Vec::new();
     // Wrong answers don't interrupt the time for which a target has been up.
@@ -224,7 +225,7 @@ fn add_agent_table(page: &mut Page, table: &Table<'_>, status: &TargetStatus<'_>
     };
     table.add_column_headings(page, html!("<h2>Seen from</h2>"), bars);
     page.html += html!("<div class=\"card\">");
-    page.html += table.head();
+    page.html += table_head();
     for (index, row) in status.rows.iter().enumerate() {
         let agent_status = status_from_agent(status, row);
         // With one agent, the banner has said it all.
@@ -262,12 +263,7 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html 
     if outage.until.is_none() {
         notes.push(format!("still {state}"));
     }
-    if outage.unreachable_ms > 0 {
-        notes.push(format!(
-            "unreachable for {} of that",
-            format_spaced_length(outage.unreachable_ms)
-        ));
-    }
+    notes.extend(describe_outage_gaps(outage.unreachable_ms, outage.unmeasured_ms));
     notes.extend(describe_cause(outage));
     if status.rows.len() > 1 || outage.agents.iter().any(|agent| *agent != status.rows[0].agent) {
         let sites = outage.agents.iter().map(|agent| view.site_title(agent.as_str()));
@@ -275,7 +271,7 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html 
     }
 
     let start = element("a class=\"marker\"", time_element(outage.from, view.now, &view.zone));
-    let duration = format_spaced_length(outage.ms + outage.unreachable_ms);
+    let duration = format_spaced_length(outage.ms + outage.unreachable_ms + outage.unmeasured_ms);
     list_item(StateClass::of(state), start, element("time", duration), notes.join(", "))
 }
 

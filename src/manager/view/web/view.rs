@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 
 use super::components::UptimeSummary;
 use super::own_sites::lines_of_group;
-use super::page::Page;
+use super::page::Parts;
 use super::public_names::{DisplayNames, Position};
 use super::query::Query;
 use super::strip::Scale;
@@ -45,6 +45,8 @@ use crate::sys::threads::lock;
 pub struct View {
     pub created: Mono,
     pub grant: Grant,
+    /// Whether the public can log in to see more.
+    pub has_login: bool,
     pub now: Wall,
     /// The time zone in which pages show times.
     pub zone: Zone,
@@ -67,7 +69,7 @@ pub struct View {
     trends: Arc<Trends>,
     reading: Arc<Mutex<()>>,
     /// Rendered pages, cached by query.
-    pub pages: Mutex<HashMap<Query, Arc<Page>>>,
+    pub pages: Mutex<HashMap<Query, Arc<Parts>>>,
 }
 
 /// Unfiltered access to the manager.
@@ -178,6 +180,7 @@ impl View {
         View {
             created,
             grant: grant.clone(),
+            has_login: web.access.has_login(),
             now,
             zone: names.fleet.zone_of(None),
             manager_id: core.identity.id,
@@ -254,7 +257,9 @@ impl View {
         match (section, &self.operator) {
             (Section::Site(agent), _) => Some(leading_site(self.site_title(agent.as_str())).into()),
             (Section::Group(group), Some(operator)) => Some(operator.fleet.title_of(group)),
-            (Section::Group(group), None) => Some(group.to_string()),
+            (Section::Group(group), None) if self.grant == Grant::Public => Some(group.to_string()),
+            // A group's page is named after it.
+            (Section::Group(_), None) => Some(self.title().to_string()),
             (Section::Others, _) => None,
         }
     }

@@ -3,11 +3,9 @@
 
 "use strict";
 
-const liveLabel = document.querySelector(".live");
-/** The link to the status page, which is relative. */
-const homeLink = document.querySelector("h1 a");
-/** The query with which the page was rendered. The filter changes the one in the address bar. */
-const originalQuery = location.search;
+function findOne(selector, parent = document) {
+	return parent.querySelector(selector);
+}
 
 function findAll(selector, parent = document) {
 	return [...parent.querySelectorAll(selector)];
@@ -24,7 +22,7 @@ function resolveUrl(relative) {
 
 /** Formats a time in the page's zone, which need not be the viewer's. */
 function formatTime(ms, dateFormat) {
-	const { offset, zone } = liveLabel.dataset;
+	const { offset, zone } = findOne(".live").dataset;
 	const format = { hour: "2-digit", minute: "2-digit", hourCycle: "h23", timeZone: "UTC" };
 	const time = new Date(ms + offset * 1000).toLocaleString("en-GB", { ...dateFormat, ...format });
 	return `${time} ${zone}`;

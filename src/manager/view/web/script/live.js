@@ -1,95 +1,102 @@
-// Applies the manager's updates in place, without moving, folding or sorting anything.
+// Follows the manager's stream of updates, and says so when that stops.
 
 /** The manager sends an update every second, so this long a pause means that it is gone. */
 const LOST_AFTER_S = 8;
 const RECONNECT_AFTER_MS = 3000;
-const DOWN_NAMES_MAX = 3;
+/** For how long a pressed button holds updates back, because they could move its link away. */
+const PRESS_MAX_S = 5;
 
-const headline = document.querySelector("#verdict h2");
 let updates;
+/** The IDs of the held rows that the stream was asked to include. */
+let requestedRows = [];
+/** The IDs of the parts whose latest change isn't shown yet. */
+const pending = new Set();
 let connectedAt = 0;
 let updatedAt = Date.now();
 let isLost = false;
 
-/** Sets the class of an element if the index is 0, and otherwise the content of that child. */
-function updateCell([[id, index], content]) {
-	const element = document.getElementById(id);
-	const cell = index === 0 ? element : element?.children[index - 1];
-	if (!cell) return;
-	if (index === 0) {
-		cell.className = content;
-		return;
-	}
-	const hadFocus = cell.contains(document.activeElement);
-	// Only the manager builds markup.
-	cell.innerHTML = content;
-	if (hadFocus) cell.querySelector("a")?.focus();
+function ageInSeconds() {
+	return Math.floor((Date.now() - updatedAt) / 1000);
 }
 
-/** Names the targets that have failed in a fold of healthy ones. */
-function updateHealthyFold(fold) {
-	const total = findAll("tbody tr", fold).length;
-	const up = findAll("tbody tr.up", fold).length;
-	const down = findAll("tr.down th a", fold).map((link) => link.textContent);
-	const title = fold.querySelector(".fold-title");
-	title.replaceChildren(createElement("small", up < total ? `${up} of ${total} up` : `${up} up`));
-	if (down.length === 0) return;
-	const names = down.slice(0, DOWN_NAMES_MAX).join(", ");
-	const more = down.length > DOWN_NAMES_MAX ? ` and ${down.length - DOWN_NAMES_MAX} more` : "";
-	title.prepend(createElement("b", `Down: ${names}${more}`, { className: "down" }));
+/** Stores a part's new markup, or those of its tags and texts that have changed. */
+function storeChange([id, change]) {
+	const pieces = () => parts.get(id).match(/[^<>]*[<>]|[^<>]+/g);
+	parts.set(id, typeof change === "string" ? change : Object.assign(pieces(), change).join(""));
+	pending.add(id);
 }
 
 function applyUpdate(event) {
+	Object.entries(JSON.parse(event.data)).forEach(storeChange);
+	if (findOne(":active") && ageInSeconds() < PRESS_MAX_S) return;
 	updatedAt = Date.now();
-	if (isLost) showLive(0);
-	const cells = JSON.parse(event.data);
-	if (cells.length === 0) return;
-	const hasTargets = cells.some(([[id]]) => id.startsWith("t-"));
-	if (hasTargets && !document.querySelector(".targets")) {
-		// The fleet has just gained its first targets.
-		location.reload();
+	if (isLost || !heldRows.every(isUserOn)) pending.add(OUTLINE);
+	if (isLost) showLabel("up", "Live · 0 s ago");
+	isLost = false;
+
+	if (pending.has(OUTLINE)) renderDocument();
+	else pending.forEach(renderPart);
+	if (pending.size > 0) findAll(FOLD).forEach(updateFold);
+	pending.clear();
+	updateHeldRows();
+}
+
+/** Shows the current state of the held rows. The manager sends that only on request. */
+function updateHeldRows() {
+	if (heldRows.some((row) => !requestedRows.includes(row.id))) {
+		connect();
 		return;
 	}
-
-	cells.forEach(updateCell);
-	const pageName = document.title.slice(document.title.lastIndexOf(" · "));
-	document.title = headline.textContent + pageName;
-	findAll(".healthy").forEach(updateHealthyFold);
-	if (filterDescription) applyFilter();
+	for (const row of heldRows) {
+		if (parts.get(row.id)) renderPart(row.id);
+		else showRemoved(row);
+	}
 }
 
-function showLive(ageS) {
-	isLost = false;
-	liveLabel.className = "live marker up";
-	liveLabel.textContent = `Live · ${ageS} s ago`;
+function showLabel(state, text) {
+	const label = findOne(".live");
+	if (!label || label.textContent === text) return;
+	label.className = `live marker ${state}`;
+	label.textContent = text;
 }
 
-/** Turns the page grey, and puts its headline into the past tense. */
+/** Turns the page grey, empties its icon, and puts its headline into the past tense. */
 function showLost() {
 	isLost = true;
+	const headline = findOne("#verdict h2");
+	// A dead end claims nothing about the present.
+	if (!headline) return;
 	const time = formatTime(updatedAt);
-	const past = headline.textContent
-		.replace(/^(All|The|No|A|Internet) /, (word) => word.toLowerCase())
+	const past = headline.cloneNode();
+	past.innerHTML = headline.innerHTML
+		.replace(/(^|>)(All|The|No|A|Internet) /, (word) => word.toLowerCase())
 		.replace(" works now", " worked")
 		.replace(" are ", " were ")
 		.replace(" is ", " was ");
-	headline.textContent = `At ${time} ${past}`;
+	past.prepend(`At ${time} `);
+	morph(headline, past);
 	headline.parentNode.className = "verdict unreachable not-live";
-	liveLabel.className = "live marker slow";
-	liveLabel.textContent = `Not live since ${time}, trying again`;
+	showLabel("slow", `Not live since ${time}, trying again`);
+	document.title = `Not live since ${time} · ${findOne("h1").textContent}`;
+	setIcon(findOne("[rel=icon]").href.replace(/fill=.*\//, "fill='none' stroke='gray'/%3E%3C/"));
 }
 
 function connect() {
 	connectedAt = Date.now();
+	requestedRows = heldRows.map((row) => row.id);
+	const query = new URLSearchParams(location.search);
+	query.set("live", requestedRows);
 	updates?.close();
-	updates = new EventSource(resolveUrl(`${originalQuery || "?"}&live`));
-	updates.addEventListener("cells", applyUpdate);
+	updates = new EventSource(resolveUrl(`?${query}`));
+	updates.addEventListener("open", () => parts.clear());
+	updates.addEventListener("parts", applyUpdate);
+	// Timers are slowed down in a background tab, but failed attempts to reconnect are not.
+	updates.addEventListener("error", checkConnection);
 }
 
 function checkConnection() {
-	const ageS = Math.floor((Date.now() - updatedAt) / 1000);
-	if (ageS < LOST_AFTER_S) {
-		showLive(ageS);
+	if (ageInSeconds() < LOST_AFTER_S) {
+		showLabel("up", `Live · ${ageInSeconds()} s ago`);
 		return;
 	}
 	if (!isLost) showLost();

@@ -1,10 +1,10 @@
 // Sets and ends silences. A control's data-for is a duration, "up", or empty to end the silence.
 
-/** The place for the outcome beside the buttons, which only the pages of targets and sites have. */
-const silenceOutcome = document.getElementById("silence-outcome");
+/** How long a success is reported. After that, the page shows the silence for as long as it lasts. */
+const SUCCESS_SHOWN_MS = 3000;
 
 function requestSilence(target, duration) {
-	const url = resolveUrl(`${homeLink.getAttribute("href")}api/v1/silences`);
+	const url = resolveUrl(`${findOne("h1 a").getAttribute("href")}api/v1/silences`);
 	const request = {
 		// The browser adds the login. This header proves that the page itself is asking.
 		headers: { "X-Page-Origin": location.origin },
@@ -33,21 +33,16 @@ async function handleSilenceClick(event) {
 	if (!control) return;
 	event.preventDefault();
 	const { target } = control.closest("[data-target]").dataset;
-	const beside = control.closest(".row-action")?.querySelector("small") ?? silenceOutcome;
-	// A live update replaces the text beside a row's link, so screen readers get a lasting copy.
-	const spoken = silenceOutcome ?? document.getElementById("announcer");
-	beside.textContent = "";
-	spoken.textContent = "";
-
-	let outcome;
+	const outcome = findOne("[role=status]", control.closest(".row-action, main"));
 	try {
+		outcome.textContent = "";
 		const response = await requestSilence(target, control.dataset.for);
-		outcome = response.ok ? describeSuccess(control) : await describeRefusal(response);
+		const text = new Text(response.ok ? describeSuccess(control) : await describeRefusal(response));
+		outcome.replaceChildren(text);
+		if (response.ok) setTimeout(() => text.remove(), SUCCESS_SHOWN_MS);
 	} catch (error) {
-		outcome = `Not done: ${error.message}`;
+		outcome.textContent = `Not done: ${error.message}`;
 	}
-	beside.textContent = outcome;
-	spoken.textContent = outcome;
 }
 
 addEventListener("click", handleSilenceClick);

@@ -360,7 +360,7 @@ impl Scene {
             crate::net::http::request::tests::parse(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
                 .unwrap();
         let query = Query::from_request(&request);
-        let reply = page::document(&self.web.view(&grant), &query, true).ok().unwrap();
+        let reply = page::document(&self.web.view(&grant), &query).ok().unwrap();
         self.content(&format!("/for/{}", group.unwrap_or("public")), reply)
     }
 
@@ -515,7 +515,9 @@ fn a_screen_reader_gets_the_charts_and_the_uptime_column_in_words() {
     let chart = |path| part(&scene.page(path), "<svg class=\"chart", ">").to_string();
     assert_has(&chart("/target/wiki"), &["pi 23 to 27 ms", "1 outage"]);
     assert_has(&chart("/site/pi"), &["14 ms", "packet loss 0%"]);
-    assert_has(part(&scene.page("/"), "<thead", "</thead>"), &[">uptime 6 h<th>Latest"]);
+    let page = scene.page("/");
+    assert_has(part(&page, "<thead", "</thead>"), &["<th aria-labelledby=\"month-heading\">"]);
+    assert_has(part(&page, "id=\"month-heading\"", "</span>"), &[">uptime 6 h"]);
 }
 
 #[test]

@@ -81,7 +81,7 @@ fn only_the_operator_and_its_own_group_see_the_outages_of_a_site() {
     for group in ["north", "south"] {
         let view = web.view(&Grant::Group(name(group)));
         let page = cached_page(&view, &Query::from_request(&request)).ok().unwrap();
-        let html = page.html.clone().into_string();
+        let html = String::from_iter(page.values().cloned());
         assert!(!html.contains("-pi"), "{html}");
         assert_eq!(html.contains("power cut or reboot"), group == "north", "{html}");
     }
@@ -280,4 +280,36 @@ fn sites_stand_above_the_targets_under_their_titles_and_problems_come_first() {
     let texts = ["&lt;South&gt;</a> <b>No contact", "north</a> <small>Up", "18 ms", "id=\"t-"];
     let positions = texts.map(|text| page.find(text).expect(text));
     assert!(positions.is_sorted(), "{page}");
+}
+
+#[test]
+fn an_outage_across_a_restart_has_its_length_by_the_clock() {
+    for (interval_s, gap, expected) in [
+        (10, 0..0, "1 min 40 s<"),
+        (10, 13..17, "1 min 40 s (not measured for 40 s of that)<"),
+        (300, 0..0, "50 min<"),
+        (300, 13..17, "50 min (not measured for 20 min of that)<"),
+    ] {
+        let _time = time::start(1);
+        time::set_wall_at_zero(NOW.0 as i64);
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path();
+        let core = Core::assemble(ManagerOptions::of_test(data), None).unwrap();
+        called(data, Id(7), "north-pi");
+        let at = |round: u64| ago((30 - round) * interval_s * S);
+        let runs = if gap.is_empty() { vec![(0, 31)] } else { vec![(0, gap.start), (gap.end, 31)] };
+        for (order, (first, end)) in (1..).zip(runs) {
+            let mut run = epoch(data, Id(7), order, Epoch(order), ONE_SEGMENT);
+            run.put(at(first), start());
+            run.put(at(first), goes_on("web", Duration::from_secs(interval_s)));
+            for round in first..end {
+                run.put(at(round), result("web", at(round), !(10..20).contains(&round)));
+            }
+        }
+        made::note(data);
+        files::replace(&data.join("fleet.json"), FLEET.as_bytes()).unwrap();
+        core.load(&data.join("fleet.json")).unwrap();
+        let feed = look(&core, &Trends::of(&core), "/feed.atom");
+        assert!(feed.contains(&format!("web was down for {expected}")), "{expected}: {feed}");
+    }
 }

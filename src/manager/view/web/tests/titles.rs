@@ -26,10 +26,7 @@ fn page_of_targets(targets: &str, path: &str) -> String {
 #[test]
 fn a_title_is_shown_as_text_and_links_keep_the_name() {
     for (path, expected) in [
-        (
-            "/",
-            "href=\"target/till\" data-keywords=\"till\">Kasse &lt;b&gt;Süd&lt;/b&gt; &amp; Co</a>",
-        ),
+        ("/", "href=\"target/till\">Kasse &lt;b&gt;Süd&lt;/b&gt; &amp; Co</a>"),
         ("/target/till", "<title>Kasse &lt;b&gt;Süd&lt;/b&gt; &amp; Co is not measured"),
         ("/?q=kasse", "href=\"target/till\""),
     ] {

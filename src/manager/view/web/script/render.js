@@ -1,0 +1,90 @@
+// Shows the parts of the page that the manager has sent.
+
+const OUTLINE = "";
+const DOWN_NAMES_MAX = 3;
+
+const loadedVersion = document.body.dataset.version;
+/** The markup of each part by its ID. Only the manager builds markup. */
+const parts = new Map();
+/** The query for which the rows were sorted and folded. */
+let layoutQuery = location.search;
+
+function parseElement(markup) {
+	return Object.assign(document.createElement("template"), { innerHTML: markup }).content
+		.firstChild;
+}
+
+/** Replaces the icon of the tab. */
+function setIcon(href) {
+	const icon = findOne("[rel=icon]");
+	if (icon.href !== href) icon.href = href;
+}
+
+function renderDocument() {
+	const markup = parts.get(OUTLINE).replace(/<>(.*?)<>/g, (_, id) => parts.get(id) ?? "");
+	const fresh = new DOMParser().parseFromString(markup, "text/html");
+	const { version } = fresh.body.dataset;
+	// Another release has its own style and script.
+	if (version && version !== loadedVersion) location.reload();
+	// Rows keep their places only within one list. A dead end, which has no version, has no list.
+	if (layoutQuery !== location.search || !version) {
+		for (const list of findAll("main > .card, .sites")) list.remove();
+	}
+	layoutQuery = location.search;
+
+	heldRows.length = 0;
+	morphWithFocus(document.body, fresh.body);
+	for (const held of heldRows) {
+		// A row that has changed its group appears there once the user has left it.
+		findAll(ROW)
+			.find((row) => row.id === held.id && row !== held)
+			?.remove();
+	}
+	document.title = fresh.title;
+	setIcon(findOne("[rel=icon]", fresh).href);
+}
+
+function renderPart(id) {
+	const element = document.getElementById(id);
+	if (element && parts.get(id)) morphWithFocus(element, parseElement(parts.get(id)));
+}
+
+/** If the link with the focus goes, hands that to its row, or to another link to the same page. */
+function morphWithFocus(element, fresh) {
+	const focused = document.activeElement;
+	const row = focused.closest(ROW);
+	morph(element, fresh);
+	if (focused.isConnected) return;
+	const link = row ? findOne("a", row) : findAll("a").find((other) => other.href === focused.href);
+	link?.focus({ preventScroll: true });
+}
+
+/** Leaves only the name in a held row whose target or site no longer exists. */
+function showRemoved(row) {
+	row.className = row.matches(".site") ? "site unreachable" : "unreachable";
+	for (const cell of findAll(":scope > * + *", row)) cell.replaceChildren();
+	row.children[1].textContent = "Removed";
+}
+
+/** Makes the title of a fold describe its rows, which need not be those that the manager would fold. */
+function updateFold(fold) {
+	const total = findAll(ROW, fold).length;
+	if (total === 0) {
+		fold.remove();
+		return;
+	}
+	const up = findAll("tr.up", fold).length;
+	let count = up < total ? `${up} of ${total} up` : `${up} up`;
+	if (fold.closest(".sites")) count = `${total} more site${total > 1 ? "s" : ""}`;
+	const title = findOne(".fold-title", fold);
+	const fresh = title.cloneNode();
+	fresh.append(createElement("small", count));
+
+	const down = findAll("tr.down th a", fold).map((link) => link.textContent);
+	if (down.length > 0) {
+		const names = down.slice(0, DOWN_NAMES_MAX).join(", ");
+		const more = down.length > DOWN_NAMES_MAX ? ` and ${down.length - DOWN_NAMES_MAX} more` : "";
+		fresh.prepend(createElement("b", `Down: ${names}${more}`, { className: "down" }));
+	}
+	morph(title, fresh);
+}
