@@ -9,8 +9,8 @@ const PRESS_MAX_S = 5;
 let updates;
 /** The IDs of the held rows that the stream was asked to include. */
 let requestedRows = [];
-/** The IDs of the parts whose latest change isn't shown yet. */
-const pending = new Set();
+/** The parts whose latest change isn't shown yet: the markup that is shown, by their IDs. */
+const pending = new Map();
 let connectedAt = 0;
 let updatedAt = Date.now();
 let isLost = false;
@@ -21,16 +21,17 @@ function ageInSeconds() {
 
 /** Stores a part's new markup, or those of its tags and texts that have changed. */
 function storeChange([id, change]) {
-	const pieces = () => parts.get(id).match(/[^<>]*[<>]|[^<>]+/g);
-	parts.set(id, typeof change === "string" ? change : Object.assign(pieces(), change).join(""));
-	pending.add(id);
+	const previous = parts.get(id) ?? "";
+	if (!pending.has(id)) pending.set(id, previous);
+	if (typeof change === "string") parts.set(id, change);
+	else parts.set(id, Object.assign(previous.match(/[^<>]*[<>]|[^<>]+/g), change).join(""));
 }
 
 function applyUpdate(event) {
 	Object.entries(JSON.parse(event.data)).forEach(storeChange);
 	if (findOne(":active") && ageInSeconds() < PRESS_MAX_S) return;
 	updatedAt = Date.now();
-	if (isLost || !heldRows.every(isUserOn)) pending.add(OUTLINE);
+	if (isLost || !heldRows.every(isUserOn)) pending.set(OUTLINE, "");
 	if (isLost) showLabel("up", "Live · 0 s ago");
 	isLost = false;
 
@@ -48,7 +49,7 @@ function updateHeldRows() {
 		return;
 	}
 	for (const row of heldRows) {
-		if (parts.get(row.id)) renderPart(row.id);
+		if (parts.get(row.id)) renderPart("", row.id);
 		else showRemoved(row);
 	}
 }

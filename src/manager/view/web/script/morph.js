@@ -90,7 +90,8 @@ function morphAttributes(element, fresh) {
 			element.removeAttribute(name);
 		}
 	}
-	for (const { name, value } of fresh.attributes) {
+	for (const name of fresh.getAttributeNames()) {
+		const value = fresh.getAttribute(name);
 		if (name !== "open" && element.getAttribute(name) !== value) element.setAttribute(name, value);
 	}
 }

@@ -44,9 +44,24 @@ function renderDocument() {
 	setIcon(findOne("[rel=icon]", fresh).href);
 }
 
-function renderPart(id) {
+/** Updates a part from the markup that is `shown` to its current one. */
+function renderPart(shown, id) {
 	const element = document.getElementById(id);
-	if (element && parts.get(id)) morphWithFocus(element, parseElement(parts.get(id)));
+	const markup = parts.get(id);
+	if (!element || !markup) return;
+	if (markup.includes("&") || maskTexts(markup) !== maskTexts(shown)) {
+		morphWithFocus(element, parseElement(markup));
+		return;
+	}
+	// Most updates only change some numbers, and parsing would be most of their cost.
+	const walker = document.createTreeWalker(element, NodeFilter.SHOW_TEXT);
+	for (const text of markup.split(/<[^>]*>/).filter(Boolean)) {
+		if (walker.nextNode().data !== text) morphText(walker.currentNode, text);
+	}
+}
+
+function maskTexts(markup) {
+	return markup.replace(/>[^<]+/g, ">…");
 }
 
 /** If the link with the focus goes, hands that to its row, or to another link to the same page. */
