@@ -476,14 +476,16 @@ def test_filtered_list(browser, scene):
 def test_tab_and_restart(browser, scene):
     """Watches the tab through a failure and a restart, during which a target is added and the failure lasts."""
     icon = lambda: browser.js("return document.querySelector('[rel=icon]').href")
+    scene.add("mail")
+    scene.reload()
     browser.go(f"http://{scene.base}/")
     while_up = icon()
     began = time.monotonic()
-    scene.services["nas"].toggle()
-    shows("the title follows the state", lambda: browser.js("return document.title"), "nas is down · Scene")
+    scene.services["mail"].toggle()
+    shows("the title follows the state", lambda: browser.js("return document.title"), "mail is down · Scene")
     while_down = icon()
     check("the icon follows the state", while_down != while_up)
-    until("the failure is stored", lambda: "nas is down" in read(f"http://{scene.base}/feed.atom"))
+    until("the failure is stored", lambda: "mail is down" in read(f"http://{scene.base}/feed.atom"))
 
     scene.stop()
     stopped = time.monotonic()
@@ -494,8 +496,8 @@ def test_tab_and_restart(browser, scene):
     scene.start()
     shows("a target that was added meanwhile gets its row", lambda: browser.rows().get("new"), "up")
     shows("the icon is live again", icon, while_down)
-    scene.toggle("nas")
-    check_outage_length(scene, "nas", gap_s, time.monotonic() - began)
+    scene.toggle("mail")
+    check_outage_length(scene, "mail", gap_s, time.monotonic() - began)
 
 
 def test_pause(browser, scene):
