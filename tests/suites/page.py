@@ -453,6 +453,14 @@ def test_user_is_undisturbed(browser, scene):
     shows("a slow click opens its target", lambda: browser.js("return location.pathname"), "/target/web")
     browser.mouse("mouseMoved", {"x": 0, "y": 0})
 
+    browser.go(f"http://{scene.base}/")
+    until("the stream has begun", lambda: browser.js("return parts.size"))
+    bars = "return document.querySelector('#t-web .strip').innerHTML"
+    before = browser.js(bars)
+    until("the bars move on", lambda: browser.js(bars) != before)
+    exact = "return document.getElementById('t-web').isEqualNode(parseElement(parts.get('t-web')))"
+    check("a row has exactly the figures and bars that were sent", browser.js(exact))
+
 
 def test_filtered_list(browser, scene):
     """Leaves the list of what is down open, with the focus on a target that recovers, and then on one that is removed."""

@@ -2,6 +2,8 @@
 
 const OUTLINE = "";
 const DOWN_NAMES_MAX = 3;
+const TAG = /<[^>]*>/;
+const PATH_DATA = / d="[^"]*"/g;
 
 const loadedVersion = document.body.dataset.version;
 /** The markup of each part by its ID. Only the manager builds markup. */
@@ -49,19 +51,25 @@ function renderPart(shown, id) {
 	const element = document.getElementById(id);
 	const markup = parts.get(id);
 	if (!element || !markup) return;
-	if (markup.includes("&") || maskTexts(markup) !== maskTexts(shown)) {
+	if (markup.includes("&") || maskValues(markup) !== maskValues(shown)) {
 		morphWithFocus(element, parseElement(markup));
 		return;
 	}
-	// Most updates only change some numbers, and parsing would be most of their cost.
+	// Most updates only change some numbers and bars, and parsing would be most of their cost.
 	const walker = document.createTreeWalker(element, NodeFilter.SHOW_TEXT);
-	for (const text of markup.split(/<[^>]*>/).filter(Boolean)) {
+	for (const text of markup.split(TAG).filter(Boolean)) {
 		if (walker.nextNode().data !== text) morphText(walker.currentNode, text);
 	}
+	const shownPaths = shown.match(PATH_DATA);
+	markup.match(PATH_DATA)?.forEach((attribute, index) => {
+		if (attribute === shownPaths[index]) return;
+		findAll("[d]", element)[index].setAttribute("d", attribute.split('"')[1]);
+	});
 }
 
-function maskTexts(markup) {
-	return markup.replace(/>[^<]+/g, ">…");
+/** Returns markup without its texts and the shapes of its paths. */
+function maskValues(markup) {
+	return markup.replace(/>[^<]+/g, ">…").replace(PATH_DATA, " d");
 }
 
 /** If the link with the focus goes, hands that to its row, or to another link to the same page. */
