@@ -6,6 +6,7 @@
 //! dependencies is down.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::blind_spots::{BlindSpot, Visibility};
 use super::shared_agent::{VisibleTrouble, visible_trouble};
@@ -54,6 +55,14 @@ pub trait AlertSource: Wording {
     fn is_reported_failure(&self, _outage: &Change) -> bool {
         false
     }
+    /// Returns the further outages after that number which concern `audience`, because it doesn't hear of the
+    /// dependency that caused them.
+    fn hidden_outages_after(
+        &self,
+        no: u64,
+        audience: &Selection,
+        group_wait: Duration,
+    ) -> Vec<AlertEvent>;
     /// Returns the sequence number of the last finished outage.
     fn last_outage_no(&self) -> u64;
     /// Returns the fleet's catalogue, which includes the former names of targets.
@@ -182,9 +191,6 @@ impl AlertSource for BoardView<'_> {
     }
 
     fn finished_outages_after(&self, no: u64) -> Vec<AlertEvent> {
-        if no >= self.last_outage_no() {
-            return Vec::new();
-        }
         let Board { targets, agents, .. } = self.board;
         let mut changes = Vec::new();
         for index in targets.recovered_after(no) {
@@ -212,6 +218,28 @@ impl AlertSource for BoardView<'_> {
         let Some(target) = self.board.rows.find_target(outage.subject.name()) else { return false };
         let mut outages = self.board.targets[target].outages.all().iter();
         outages.any(|known| known.is_reported && known.from == outage.was.since)
+    }
+
+    fn hidden_outages_after(
+        &self,
+        no: u64,
+        audience: &Selection,
+        group_wait: Duration,
+    ) -> Vec<AlertEvent> {
+        let board = self.board;
+        let mut events = Vec::new();
+        for index in board.targets.recovered_after(no) {
+            let target = &board.targets[index];
+            for span in target.shared_outages.after(no) {
+                if audience.has_target(&target.name)
+                    && !board.sends_no_alerts(index)
+                    && board.has_hidden_cause(index, span, audience, group_wait)
+                {
+                    events.push(self.event(target.outage_change(span), audience));
+                }
+            }
+        }
+        events
     }
 
     fn last_outage_no(&self) -> u64 {
@@ -253,8 +281,6 @@ impl AlertSource for BoardView<'_> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
     use crate::manager::board::LinkState;
     use crate::manager::board::tests::{MAJORITY, Play, at, name};

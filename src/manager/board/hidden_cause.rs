@@ -1,15 +1,20 @@
 //! Shows a target's failure as its own to a receiver that hears nothing of the dependency that caused it.
 //!
 //! Such a receiver follows the alert about the dependency, so it is spared the same short and repeated outages.
+//! A failure that was over before it could be told, as after the manager's absence, is sent as a past outage.
+
+use std::time::Duration;
 
 use super::Board;
+use super::targets::LiveTarget;
 use crate::fleet::Selection;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
-use crate::manager::evaluate::lost_target::failed_since;
+use crate::manager::evaluate::lost_target::{failed_since, whole_failures};
 use crate::manager::gate::Facts;
 use crate::model::Wall;
 use crate::model::alert::{Condition, TimedCondition};
+use crate::model::maintenance::Span;
 
 impl Board {
     /// Adapts the `facts` about `target` to an `audience` that may know nothing of its failed dependencies.
@@ -61,6 +66,32 @@ impl Board {
         failed_since(&self.rows.target_timeline(target).changes, since)
     }
 
+    /// Returns whether a finished `outage` of `target` is news to `audience`. That takes an alert about a
+    /// dependency that has overlapped it for `group_wait`, and no failed dependency that the audience hears of.
+    pub(super) fn has_hidden_cause(
+        &self,
+        target: TargetNo,
+        outage: Span,
+        audience: &Selection,
+        group_wait: Duration,
+    ) -> bool {
+        let mut has_cause = false;
+        for &dependency in self.rows.layout().ancestors(target) {
+            let LiveTarget { name, outages, steadiness, .. } = &self.targets[dependency];
+            let open = steadiness.open_alert().filter(|_| steadiness.series_since().is_none());
+            let alerts = outages.after(0).chain(open);
+            let overlap = alerts.filter_map(|alert| alert.overlap(outage)).map(Span::length).max();
+            let changes = &self.rows.target_timeline(dependency).changes;
+            if audience.has_target(name)
+                && (overlap.is_some() || !whole_failures(changes, &[outage]).is_empty())
+            {
+                return false;
+            }
+            has_cause |= overlap >= Some(group_wait);
+        }
+        has_cause
+    }
+
     /// Returns the dependencies of `target` that are failing or have an open alert. Returns `None` if one of them
     /// is muted, or if `audience` hears of it.
     fn hidden_causes(&self, target: TargetNo, audience: &Selection) -> Option<Vec<TargetNo>> {
@@ -68,7 +99,7 @@ impl Board {
             return None;
         }
         let mut causes = Vec::new();
-        for dependency in self.rows.layout().ancestors(target) {
+        for &dependency in self.rows.layout().ancestors(target) {
             let live = &self.targets[dependency];
             let state = self.rows.target_timeline(dependency).state();
             if matches!(state, State::Down | State::Unreachable) || live.steadiness.is_damped() {

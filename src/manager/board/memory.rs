@@ -4,6 +4,7 @@ use super::Board;
 use super::rows::{RowState, TrustHistory};
 use crate::base::json::object_fields;
 use crate::fleet::TargetId;
+use crate::manager::evaluate::suppression::Suppression;
 use crate::model::{Name, Wall};
 
 /// What is saved of an agent's rows. The lists differ in their keys and in the rows that they cover: a
@@ -23,9 +24,11 @@ pub struct RowMemory {
     /// The first success. It is saved only for a target that is at some agent's own address.
     pub reached_at: Option<Wall>,
     pub trust: TrustHistory,
+    /// The outages of paused and removed dependencies. They are saved only for a row that has failed.
+    pub former_causes: Vec<Suppression>,
 }
 
-object_fields!(RowMemory: id, reached_at, trust or TrustHistory::default());
+object_fields!(RowMemory: id, reached_at, trust or TrustHistory::default(), former_causes or Vec::new());
 
 impl Board {
     /// Returns what [`Board::restore_rows`] needs to restore the rows of `agent` after a restart.
@@ -38,12 +41,15 @@ impl Board {
             let mut views = self.rows.views_of(self.rows.target_of(no));
             let is_needed = views.any(|view| !view.own_address.periods().is_empty());
             let reached_at = row.reached_at.filter(|_| is_needed);
-            if reached_at.is_some() || row.trust.was_trusted() {
+            let former_causes =
+                if row.timeline.has_failed() { row.former_causes.clone() } else { Vec::new() };
+            if reached_at.is_some() || row.trust.was_trusted() || !former_causes.is_empty() {
                 let target = self.catalogue.listed(&row.target.name);
                 memories.extend(target.map(|it| RowMemory {
                     id: it.id,
                     reached_at,
                     trust: row.trust,
+                    former_causes,
                 }));
             }
         }
@@ -61,6 +67,7 @@ impl Board {
             self.rows.update(row, |row| {
                 row.reached_at = memory.reached_at.or(row.reached_at);
                 row.trust.restore(memory.trust);
+                row.former_causes.clone_from(&memory.former_causes);
                 row.mark_changed();
             });
         }

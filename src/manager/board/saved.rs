@@ -22,6 +22,8 @@ pub struct SavedAnnouncements {
     pub targets: Vec<TargetState>,
     /// The most recent finished outages of each target.
     pub outages: Vec<(Name, FinishedOutage)>,
+    /// The same for its failures together with a dependency.
+    pub shared_outages: Vec<(Name, FinishedOutage)>,
     /// The sequence number that was most recently assigned to a finished outage.
     pub ended: u64,
     /// The agents whose uplink is down, with the time it went down.
@@ -116,7 +118,7 @@ times!(FinishedOutage: from, until; no, is_reported);
 
 object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps, sites,
     stops, site_losses or Vec::new(), finished_losses or Vec::new(),
-    target_repeats or Vec::new(), loss_repeats or Vec::new());
+    target_repeats or Vec::new(), loss_repeats or Vec::new(), shared_outages or Vec::new());
 object_fields!(SavedSite: agent, evaluated, reviewed_until, flapping_since, vanished_at, degraded_since,
     steadiness or Steadiness::default(), vanished_alone_at,
     mild or Damper::default(), episodes or Episodes::default(), backup_since, outages or Vec::new(),

@@ -14,7 +14,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::downtime::{OUTAGE_MIN, STARTS_WITHIN, WINDOW, grace_end, grace_for, leading_up_to};
+use super::downtime::{OUTAGE_MIN, STARTS_WITHIN, WINDOW, deadline, grace_end, leading_up_to};
 use super::health::State;
 use super::suppression::{Excused, Suppression};
 use super::timeline::{StateChange, Timeline};
@@ -210,7 +210,9 @@ pub(super) fn excuse(
         let series = returns.series(cuts, first, interval);
         let deadline = match series {
             Some(series) => series.until,
-            None => grace_end(back_at, later, grace_for(outage, interval, now)),
+            None => deadline(outage, timeline, interval, now, &|grace| {
+                grace_end(back_at, later.clone(), grace)
+            }),
         };
         returns.add(outage, &cuts[first..], interval);
         let is_ongoing = outage.until > now;

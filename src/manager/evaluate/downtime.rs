@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use super::timeline::Timeline;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
 
@@ -13,6 +14,8 @@ pub const WINDOW: Duration = Duration::from_secs(600);
 /// How long anything may take to return after the dependency, site or line that it needs. A router has to
 /// boot, a camera to start, and a tunnel to reconnect.
 pub const STARTS_WITHIN: Duration = Duration::from_secs(120);
+/// How long a verdict waits at most for the next result of a target with a long interval.
+pub const NEXT_RESULT_MAX: Duration = Duration::from_secs(360);
 
 /// The earlier outages that count towards a later one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,10 +41,24 @@ pub fn leading_up_to(outages: &[Span], since: Wall, threshold: Duration) -> Earl
     earlier
 }
 
-/// Returns how long a `failure` has to outlast its cause in order to count, as of `now`. A finished one gets
-/// an `interval` more, because only the next probe notices a return.
-pub(super) fn grace_for(failure: Span, interval: Duration, now: Wall) -> Duration {
-    if failure.until > now { STARTS_WITHIN } else { STARTS_WITHIN + interval }
+/// Returns the time that a `failure` in `timeline` has to outlast in order to count, as of `now`. `end_of` gives
+/// the end of a grace of some length.
+///
+/// A finished failure gets an `interval` more, because only the next probe notices a return. That doesn't apply
+/// if a probe has failed after the grace, which is when an alert is sent.
+pub(super) fn deadline(
+    failure: Span,
+    timeline: &Timeline,
+    interval: Duration,
+    now: Wall,
+    end_of: &dyn Fn(Duration) -> Wall,
+) -> Wall {
+    let end = end_of(STARTS_WITHIN);
+    let overdue = Span { from: end.offset_by(1), ..failure };
+    if failure.until > now || timeline.last_failures.iter().any(|at| overdue.contains(*at)) {
+        return end;
+    }
+    end_of(STARTS_WITHIN + interval.min(NEXT_RESULT_MAX))
 }
 
 /// Returns when a line or dependency will have worked for `grace` in total since the time `from`.

@@ -21,7 +21,7 @@ use super::layout::{AgentNo, FleetLayout, RowNo, TargetLayout, TargetNo};
 use super::own_address::Voter;
 use super::quorum::target_state;
 use super::site::SiteContext;
-use super::suppression::{Excused, Suppression, suppress, suppressions, while_needed};
+use super::suppression::{Excused, Suppression, merged, suppress, suppressions, while_needed};
 use super::timeline::{StateChange, Timeline, periods_in, restrict};
 use crate::model::maintenance::Span;
 use crate::model::{DownWhen, Rules, Versioned, Wall};
@@ -43,6 +43,8 @@ pub struct FleetTimelines {
     /// The address that the host name of a failed row last resolved to.
     resolved: BTreeMap<RowNo, IpAddr>,
     voters: BTreeMap<RowNo, Voter>,
+    /// See [`FleetTimelines::causes_before_edit`].
+    former_causes: BTreeMap<RowNo, Vec<Suppression>>,
     /// The rows whose ongoing outage is excused by a fault of their site.
     excused: BTreeSet<RowNo>,
     /// The rows whose ongoing failure has or had another cause, each with the end of its grace.
@@ -96,6 +98,34 @@ impl FleetTimelines {
             Some(voter) => self.voters.insert(row, voter),
             None => self.voters.remove(&row),
         };
+    }
+
+    /// Adds causes to those that the other rows show. Call this together with [`FleetTimelines::set_row`].
+    pub fn set_former_causes(&mut self, row: RowNo, causes: &[Suppression]) {
+        if !causes.is_empty() {
+            self.former_causes.insert(row, causes.to_vec());
+        }
+    }
+
+    /// Returns the outages up to `now` that excuse `row`, if any may rest on the rows that an edit has `dropped`.
+    ///
+    /// The board forgets the results of a target that is paused or removed, but reports don't. Its dependants
+    /// therefore keep these outages, or they would be blamed for them afterwards.
+    pub fn causes_before_edit(
+        &self,
+        layout: &FleetLayout,
+        row: RowNo,
+        dropped: &dyn Fn(RowNo) -> bool,
+        now: Wall,
+    ) -> Option<Vec<Suppression>> {
+        let target = &layout.targets[layout.target_of(row)];
+        let agent = layout.agents[row];
+        let parents = target.parents.iter().flat_map(|(parent, _)| layout.rows_of(*parent));
+        parents.chain(layout.anchors[agent].iter().copied()).find(|row| dropped(*row))?;
+
+        let mut causes = self.dependency_outages(layout, row, self.row(row));
+        causes.extend(self.uplinks[agent].iter().filter(|_| target.uses_network));
+        Some(causes.iter().filter_map(|it| it.within(Span { until: now, ..Span::ALL })).collect())
     }
 
     /// Returns the state that `target` has at the time `at` if each of its rows casts this `vote`.
@@ -223,19 +253,11 @@ impl FleetTimelines {
 
     /// Re-evaluates a target. If its timeline or its excuses have changed, marks its dependents as dirty.
     fn update_target(&mut self, layout: &FleetLayout, target: TargetNo, now: Wall) {
-        let target_layout = &layout.targets[target];
-        let TargetLayout { rules, parents, children, .. } = target_layout;
-        let mut parent_outages: Vec<Vec<Suppression>> = Vec::new();
-        for &(parent, era) in parents {
-            let interval = |at| layout.targets[parent].rules.at(at).interval;
-            let outages = suppressions(&self.targets[parent], interval).into_iter();
-            // An outage counts only while the dependency was configured.
-            parent_outages.push(outages.filter_map(|outage| outage.within(era)).collect());
-        }
+        let TargetLayout { rules, children, .. } = &layout.targets[target];
         let mut has_new_excuses = false;
         for row in layout.rows_of(target) {
             let before = self.suppressed[row].take();
-            self.update_row(layout, row, &parent_outages, now);
+            self.update_row(layout, row, now);
             has_new_excuses |= self.suppressed[row] != before;
         }
 
@@ -298,14 +320,8 @@ impl FleetTimelines {
     }
 
     /// Recomputes which results of the agent-target pair `row` are set aside, because the agent's host was
-    /// off, or its uplink or one of the target's dependencies (`parents`) was down.
-    fn update_row(
-        &mut self,
-        layout: &FleetLayout,
-        row: RowNo,
-        parents: &[Vec<Suppression>],
-        now: Wall,
-    ) {
+    /// off, or its uplink or one of the target's dependencies was down.
+    fn update_row(&mut self, layout: &FleetLayout, row: RowNo, now: Wall) {
         self.excused.remove(&row);
         self.grace_ends.remove(&row);
         let power_cuts = &self.faults[layout.agents[row]].power_cuts;
@@ -317,7 +333,7 @@ impl FleetTimelines {
         let powered = restrict(Cow::Borrowed(&timeline.changes), &power_cuts.complement());
         timeline.changes = powered.into_owned().into();
         if timeline.has_failed() {
-            let grace_ends = self.suppress_failures(layout, row, &mut timeline, parents, now);
+            let grace_ends = self.suppress_failures(layout, row, &mut timeline, now);
             let pending = grace_ends.iter().filter(|end| now < **end && **end < Wall::LAST);
             self.rechecks.extend(pending.min().map(|at| (*at, layout.target_of(row))));
             let grace_end = grace_ends.into_iter().max();
@@ -336,7 +352,6 @@ impl FleetTimelines {
         layout: &FleetLayout,
         row: RowNo,
         timeline: &mut Timeline,
-        parents: &[Vec<Suppression>],
         now: Wall,
     ) -> Vec<Wall> {
         let target = &layout.targets[layout.target_of(row)];
@@ -357,15 +372,8 @@ impl FleetTimelines {
         let doubts = doubts
             .iter()
             .filter(|(family, doubt)| candidate.is_far(*family, lans.as_ref(), doubt.span.from));
-        let mut doubts: Vec<Suppression> = doubts.map(|(_, doubt)| *doubt).collect();
         // Each run of a restarted agent records the same doubt.
-        doubts.dedup_by(|next, previous| {
-            let overlaps = next.span.from < previous.span.until;
-            if overlaps {
-                previous.span.until = previous.span.until.max(next.span.until);
-            }
-            overlaps
-        });
+        let doubts = merged(doubts.map(|(_, doubt)| *doubt).collect());
 
         let mut apply = |timeline: &mut Timeline, causes: &[Suppression], replacement| {
             if !causes.is_empty() {
@@ -388,16 +396,33 @@ impl FleetTimelines {
                 apply(timeline, &failures, State::Unknown);
             }
         }
-        for outages in parents {
+        let outages = self.dependency_outages(layout, row, timeline);
+        apply(timeline, &outages, State::Unreachable);
+        grace_ends
+    }
+
+    /// Returns the outages of all dependencies that can explain the failures in the `timeline` of `row`.
+    fn dependency_outages(
+        &self,
+        layout: &FleetLayout,
+        row: RowNo,
+        timeline: &Timeline,
+    ) -> Vec<Suppression> {
+        let target = &layout.targets[layout.target_of(row)];
+        let mut causes = self.former_causes.get(&row).cloned().unwrap_or_default();
+        for &(parent, era) in &target.parents {
+            let TargetLayout { rules, paused, .. } = &layout.targets[parent];
+            let mut outages = suppressions(&self.targets[parent], |at| rules.at(at).interval);
             // A heartbeat counts as up until its deadline, which shows nothing about its dependency.
             if target.uses_network {
-                let needed = while_needed(outages, timeline, &target.rules);
-                apply(timeline, &needed, State::Unreachable);
-            } else {
-                apply(timeline, outages, State::Unreachable);
+                outages = while_needed(&outages, timeline, &target.rules);
+            }
+            // An outage counts only while the dependency was configured, and not paused.
+            for period in paused.complement().within(era) {
+                causes.extend(outages.iter().filter_map(|outage| outage.within(period)));
             }
         }
-        grace_ends
+        merged(causes)
     }
 }
 
@@ -442,7 +467,7 @@ fn combine_with(
     let mut changes: Vec<StateChange> = times.into_iter().map(|at| (at, state_at(at))).collect();
     changes.dedup_by_key(|(_, state)| *state);
     changes.shrink_to_fit();
-    Timeline { changes: changes.into(), scheduled: Vec::new() }
+    Timeline { changes: changes.into(), ..Timeline::default() }
 }
 
 /// Derives an uplink's timeline from the timelines of its anchors, the targets that are used to

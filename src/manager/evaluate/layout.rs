@@ -7,11 +7,13 @@ use std::collections::{BTreeSet, HashMap};
 use std::iter::Map;
 use std::net::IpAddr;
 use std::ops::{Index, IndexMut, Range};
+use std::sync::OnceLock;
 
 use super::record_router::host_id;
 use crate::base::sort::CompactSort;
 use crate::fleet::{Catalogue, CatalogueTarget, Fleet};
 use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
 use crate::model::{ByName, Name, Rules, Versioned, Wall};
 
 /// An iterator over consecutive indexes of type `N`.
@@ -87,6 +89,10 @@ pub struct TargetLayout {
     pub literal: Versioned<Option<IpAddr>>,
     /// The target's current and former dependencies, each with the period in which it applied.
     pub parents: Vec<(TargetNo, Span)>,
+    /// The result of [`FleetLayout::ancestors`]. Only a failure calls for it, but then every receiver does.
+    ancestors: OnceLock<Vec<TargetNo>>,
+    /// The periods in which the target was paused, and so excused none of its dependants.
+    pub paused: Spans,
     /// The targets that depend on this one, or did so in the past.
     pub children: Vec<TargetNo>,
     /// The target's position in [`FleetLayout::order`].
@@ -140,6 +146,7 @@ impl FleetLayout {
                 uses_network: target.used_network_at(at),
                 rules: Versioned::clone(&target.rules),
                 literal: target.literal_addresses(),
+                paused: target.paused(),
                 ..Default::default()
             });
         }
@@ -179,26 +186,13 @@ impl FleetLayout {
         edges.compact_sort_by_key(|(.., span)| is_former(span));
         for (target, parent, span) in edges {
             // Skip a former dependency that would form a cycle with those added so far.
-            if !is_former(&span) || !self.depends_on(parent, target) {
+            if !is_former(&span)
+                || (parent != target && !self.upstream(parent, |_| true).contains(&target))
+            {
                 self.targets[target].parents.push((parent, span));
                 self.targets[parent].children.push(target);
             }
         }
-    }
-
-    /// Returns whether `target` is `other` or depends on it, directly or transitively.
-    fn depends_on(&self, target: TargetNo, other: TargetNo) -> bool {
-        let mut seen = BTreeSet::new();
-        let mut stack = vec![target];
-        while let Some(target) = stack.pop() {
-            if target == other {
-                return true;
-            }
-            if seen.insert(target) {
-                stack.extend(self.targets[target].parents.iter().map(|(parent, _)| *parent));
-            }
-        }
-        false
     }
 
     /// Returns the target's current dependencies.
@@ -208,12 +202,20 @@ impl FleetLayout {
     }
 
     /// Returns the targets that `target` currently depends on, directly or not.
-    pub fn ancestors(&self, target: TargetNo) -> BTreeSet<TargetNo> {
+    pub fn ancestors(&self, target: TargetNo) -> &[TargetNo] {
+        let find = || Vec::from_iter(self.upstream(target, Span::is_ongoing));
+        self.targets[target].ancestors.get_or_init(find)
+    }
+
+    /// Returns the direct and indirect dependencies of `target`, following those whose period `counts`.
+    fn upstream(&self, target: TargetNo, counts: fn(Span) -> bool) -> BTreeSet<TargetNo> {
         let mut found = BTreeSet::new();
-        let mut pending = Vec::from_iter(self.parents(target));
-        while let Some(parent) = pending.pop() {
-            if found.insert(parent) {
-                pending.extend(self.parents(parent));
+        let mut pending = vec![target];
+        while let Some(target) = pending.pop() {
+            for &(parent, span) in &self.targets[target].parents {
+                if counts(span) && found.insert(parent) {
+                    pending.push(parent);
+                }
             }
         }
         found

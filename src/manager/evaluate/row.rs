@@ -67,13 +67,15 @@ pub struct RowTimeline {
     /// The past periods in which the agent was scheduled to probe the target, clipped to the time
     /// range of this timeline.
     scheduled: Vec<Span>,
+    /// See [`Timeline::last_failures`].
+    last_failures: Vec<Wall>,
     /// A dirty flag, which is set on every change and cleared once the timeline has been evaluated.
     pub changed: bool,
     /// Whether the latest result was too old to use when the timeline was last evaluated.
     pub is_expired: bool,
 }
 
-times!(RowTimeline: window, health, last, changes, scheduled_from, scheduled; rules, interval,
+times!(RowTimeline: window, health, last, changes, scheduled_from, scheduled, last_failures; rules, interval,
     former_interval, changed, is_expired);
 
 /// Returns how long a target that is probed every `interval` may go without a new result before its
@@ -141,6 +143,10 @@ impl RowTimeline {
         }
         self.push_change(streak.since, state);
         self.set_last(at);
+        if let Some(&(from, State::Down)) = self.changes.last().filter(|_| !is_success) {
+            self.last_failures.truncate(self.last_failures.partition_point(|it| *it < from));
+            self.last_failures.push(at);
+        }
     }
 
     fn set_last(&mut self, at: Wall) {
@@ -310,6 +316,7 @@ impl RowTimeline {
     /// probing.
     pub fn keep_latest(&mut self, limit: usize) {
         keep_latest(&mut self.scheduled, limit);
+        keep_latest(&mut self.last_failures, limit);
         if self.changes.len() > limit {
             keep_latest(Arc::make_mut(&mut self.changes), limit);
         }
@@ -353,7 +360,11 @@ impl RowTimeline {
         // The timeline is kept, and mostly has one span, so don't let the list double.
         self.scheduled.reserve_exact(1);
         self.close_schedule(self.window.until);
-        Timeline { changes: self.changes, scheduled: self.scheduled }
+        Timeline {
+            changes: self.changes,
+            scheduled: self.scheduled,
+            last_failures: self.last_failures,
+        }
     }
 
     /// Retroactively sets the state to `state` from the time `from` onwards. Periods without

@@ -23,9 +23,10 @@
 
 use std::time::Duration;
 
-use super::downtime::{STARTS_WITHIN, grace_end, grace_for};
+use super::downtime::{STARTS_WITHIN, deadline, grace_end};
 use super::health::State;
 use super::timeline::{StateChange, Timeline, periods_in};
+use crate::base::sort::CompactSort;
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
 
@@ -40,6 +41,8 @@ pub struct Suppression {
     pub span: Span,
 }
 
+times!(Suppression: last_answer, span);
+
 impl Suppression {
     /// Clips this outage to `era`, the period in which the target relied on the uplink or
     /// dependency. Returns `None` if they don't overlap.
@@ -47,6 +50,20 @@ impl Suppression {
         let span = self.span.overlap(era)?;
         Some(Suppression { last_answer: self.last_answer.max(era.from), span })
     }
+}
+
+/// Sorts `causes`, and joins those that overlap.
+pub(super) fn merged(mut causes: Vec<Suppression>) -> Vec<Suppression> {
+    causes.compact_sort_by_key(|cause| cause.span.from);
+    causes.dedup_by(|next, previous| {
+        let overlaps = next.span.from < previous.span.until;
+        if overlaps {
+            previous.last_answer = previous.last_answer.min(next.last_answer);
+            previous.span = previous.span.hull(next.span);
+        }
+        overlaps
+    });
+    causes
 }
 
 /// Returns the periods in which an uplink or dependency was down or unreachable. `cause` is the
@@ -146,7 +163,9 @@ pub(super) fn suppress(
         let mut covered = covered_by(causes, period, answered_at, now);
         let Some((&first, later)) = covered.split_first() else { continue };
         let later = later.iter().map(|span| (*span, false));
-        let deadline = grace_end(first.until, later, grace_for(period, interval, now));
+        let deadline = deadline(period, timeline, interval, now, &|grace| {
+            grace_end(first.until, later.clone(), grace)
+        });
         until = (period.until > now).then_some(deadline);
         if period.until <= deadline || now < deadline {
             covered = vec![Span { from: first.from, ..period }];
@@ -203,10 +222,14 @@ mod tests {
     }
 
     fn minutes(letters: &str) -> Timeline {
-        let Timeline { changes, scheduled } = timeline(letters);
+        let Timeline { changes, scheduled, .. } = timeline(letters);
         let changes = Vec::from_iter(changes.iter().map(|(at, state)| (minute(at.0), *state)));
         let scale = |span: &Span| Span { from: minute(span.from.0), until: minute(span.until.0) };
-        Timeline { changes: changes.into(), scheduled: scheduled.iter().map(scale).collect() }
+        Timeline {
+            changes: changes.into(),
+            scheduled: scheduled.iter().map(scale).collect(),
+            ..Timeline::default()
+        }
     }
 
     fn suppressions_of(rows: &[&str]) -> Vec<Suppression> {

@@ -32,6 +32,9 @@ pub struct Timeline {
     pub changes: Arc<Vec<StateChange>>,
     /// The periods in which probing was scheduled.
     pub scheduled: Vec<Span>,
+    /// When the last failed probe of each period of downtime started. Only an agent's own timeline has these,
+    /// and days that were archived by 0.12.0 or earlier don't.
+    pub last_failures: Vec<Wall>,
 }
 
 /// Iterates over the periods between `changes`, each with its value. The last one never ends.
@@ -95,7 +98,7 @@ impl Timeline {
             Cow::Borrowed(_) => Arc::clone(&self.changes),
             Cow::Owned(changes) => Arc::new(changes),
         };
-        Timeline { changes, scheduled }
+        Timeline { changes, scheduled, ..self }
     }
 
     /// Returns whether the state was ever down.
@@ -239,7 +242,11 @@ pub mod tests {
 
     /// A timeline that is probed every second, except at spaces.
     pub fn timeline(text: &str) -> Timeline {
-        Timeline { changes: changes(text).into(), scheduled: spans(text, |c| c != ' ') }
+        Timeline {
+            changes: changes(text).into(),
+            scheduled: spans(text, |c| c != ' '),
+            ..Timeline::default()
+        }
     }
 
     /// The seconds with such letters.

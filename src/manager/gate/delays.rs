@@ -33,7 +33,7 @@ pub fn uncertain(interval: Duration) -> Duration {
 }
 /// `old-result`: how long an alert waits for the next result of a target with these `settings`.
 pub fn next_result(settings: &ProbeSettings) -> Duration {
-    (settings.interval + settings.timeout).min(minutes(6))
+    (settings.interval + settings.timeout).min(downtime::NEXT_RESULT_MAX)
 }
 /// `old-result`: how long a failure counts towards a threshold without another.
 pub const FAILURE_COUNTS_FOR: Duration = INTERVAL_DEFAULT;

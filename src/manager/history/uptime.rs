@@ -155,9 +155,11 @@ pub mod tests {
             until: Wall(until * 1_000),
         };
         let excluded = Spans::new(excluded.iter().map(span).collect());
-        let rows = agents
-            .iter()
-            .map(|text| Timeline { changes: changes(text).into(), scheduled: vec![Span::ALL] });
+        let rows = agents.iter().map(|text| Timeline {
+            changes: changes(text).into(),
+            scheduled: vec![Span::ALL],
+            ..Timeline::default()
+        });
         let rows: Vec<Timeline> = rows.collect();
         let rows: Vec<&Timeline> = rows.iter().collect();
         sums(&Uptime::new(window, &excluded, &combine_rows(&when(rule), &rows).changes))

@@ -431,8 +431,10 @@ impl Receiver {
     /// An outage shorter than `group_wait` is included only if its start was sent, or if it is a
     /// failure that a job has reported. A new receiver skips all outages that ended before it was added.
     pub(super) fn unreported_outages(&self, source: &impl AlertSource) -> Vec<AlertEvent> {
-        let mut outages = source
-            .finished_outages_after(self.state.ended_notified.unwrap_or(source.last_outage_no()));
+        let Some(no) = self.state.ended_notified.filter(|no| *no < source.last_outage_no()) else {
+            return Vec::new();
+        };
+        let mut outages = source.finished_outages_after(no);
         outages.retain(|outage| {
             if !self.concerns(&outage.subject) {
                 return false;
@@ -455,6 +457,15 @@ impl Receiver {
             ((is_news && !self.has_just_joined(source, outage)) || was_start_reported)
                 && self.wants(EventKind::Down)
         });
+        for outage in source.hidden_outages_after(no, &self.part, self.rule.group_wait) {
+            // Its recovery may have overtaken a backlog.
+            let told = self.last_told(&outage.subject);
+            let is_known = told.is_some_and(|told| told.is_over() && told.at >= outage.is.since);
+            if self.wants(EventKind::Down) && !is_known && !self.has_just_joined(source, &outage) {
+                outages.push(outage);
+            }
+        }
+        outages.compact_sort_by_key(|outage| outage.began());
         outages
     }
 

@@ -91,6 +91,10 @@ impl World {
 }
 
 impl AlertSource for World {
+    fn hidden_outages_after(&self, _: u64, _: &Selection, _: Duration) -> Vec<AlertEvent> {
+        Vec::new()
+    }
+
     fn verdict(&self, subject: &Subject, _audience: &Selection) -> gate::Verdict {
         let fine = Some(Condition::Fine.since(at(0)));
         let is_muted = self.muted.contains(subject);

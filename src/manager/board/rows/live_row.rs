@@ -24,6 +24,7 @@ use crate::manager::evaluate::health::{State, Streak};
 use crate::manager::evaluate::own_address::OwnAddress;
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::row_driver::RowUpdate;
+use crate::manager::evaluate::suppression::Suppression;
 use crate::manager::evaluate::timeline::{Timeline, keep_latest};
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::Span;
@@ -34,7 +35,7 @@ use crate::model::{
 
 /// Maximum number of state changes kept per agent and target. This is enough for the outages of an
 /// agent that was disconnected overnight.
-const CHANGES_MAX: usize = 60;
+pub(super) const CHANGES_MAX: usize = 60;
 /// Maximum number of streaks of failed probes that are kept. Only those of the last minutes matter.
 const STREAKS_MAX: usize = 4;
 /// How long before the end of a pause a result may seem to be, and still count. This allows for the
@@ -97,6 +98,11 @@ pub struct LiveRow {
     present: Option<Box<RowTimeline>>,
     /// The time of the last result before the backlog, while `present` stands in for all of it.
     pub backlog_from: Option<Wall>,
+    /// While a backlog is arriving, the latest streak of failed probes, as far as the latest results show it.
+    /// It is empty if they only show when the successes began.
+    pub overtaking_streak: Option<Span>,
+    /// The outages of dependencies and anchors whose rows an edit has dropped.
+    pub former_causes: Vec<Suppression>,
     /// The address of the most recent result, if the target has another one now.
     former_address: Option<Box<HostPort>>,
     /// The most recent result, unless it is from a former address.
@@ -170,7 +176,8 @@ pub enum Role {
     NamedSite,
 }
 
-times!(LiveRow: timeline, present, backlog_from, last_run, last_seen, last_success_at, created_at,
+times!(LiveRow: timeline, present, backlog_from, overtaking_streak, former_causes,
+    last_run, last_seen, last_success_at, created_at,
     last_failure_at, failure_streaks, last_slow_at, started_at, usable_at, resumed_at, trust, own_address, reached_at, wrong_answers,
     reported_failures;
     agent, target, former_address, last, earlier_failure, certificate, rotation,
@@ -444,6 +451,13 @@ impl LiveRow {
         }
         let is_success = result.why.is_none();
         self.reported = true;
+        let from = manager_time(began);
+        let streak = if is_success {
+            Span { from: self.overtaking_streak.map_or(from, |known| known.from), until: from }
+        } else {
+            Span { from, until: Wall::LAST }
+        };
+        self.overtaking_streak = is_behind.then_some(streak);
 
         // Treat the result as a duplicate of the last one only if both the timestamp and the
         // outcome (success or failure) match. The timestamp alone isn't enough, because different
@@ -513,6 +527,7 @@ impl LiveRow {
     /// was still arriving. If the backlog had no result for this target, the provisional timeline
     /// becomes the permanent one instead.
     pub fn caught_up(&mut self) {
+        self.overtaking_streak = None;
         if let Some(present) = self.present.take() {
             self.backlog_from = None;
             self.timeline.is_expired = present.is_expired;

@@ -26,12 +26,13 @@ use crate::manager::evaluate::lost_target;
 use crate::manager::evaluate::own_address::Voter;
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::row_driver::{self, RowRef, RowUpdate};
-use crate::manager::evaluate::timeline::Timeline;
+use crate::manager::evaluate::timeline::{Timeline, keep_latest};
 use crate::model::alert::Condition;
 use crate::model::maintenance::{Span, TargetAndGroup};
 use crate::model::record::Record;
 use crate::model::{Certificate, DownWhen, Name, Rules, Target, Wall};
 
+use live_row::CHANGES_MAX;
 pub use live_row::RowState;
 pub use live_row::{LiveRow, Role, RowResult, latest_failure, latest_result};
 pub use trust::TrustHistory;
@@ -85,26 +86,32 @@ impl Rows {
                 relocated.insert(name);
             } else {
                 old_indices.insert((row.agent.clone(), name), old_rows.len());
-                old_rows.push(Some(row));
             }
+            old_rows.push(Some(row));
         }
+        // The old and the new index of each row that keeps its results.
+        let mut kept = Vec::new();
         let grouped: HashSet<&Name> = fleet.groups.iter().flat_map(|group| &group.agents).collect();
         for (name, entries) in fleet.targets_by_agent() {
             let is_site = lost_target::is_site(name, grouped.iter().copied());
             self.rows.reserve(entries.len());
             for (monitored, entry) in fleet.monitored(&entries).zip(&entries) {
                 let old_index = old_indices.get(&(name.clone(), entry.name.clone()));
-                let old_row = old_index.and_then(|index| old_rows[*index].take());
+                let old_row = old_index.and_then(|index| {
+                    let row = old_rows[*index].take_if(|row| row.is_paused() == entry.paused)?;
+                    kept.push((RowNo(*index), self.rows.len()));
+                    Some(row)
+                });
                 let role = role(entry, monitored.rules.now.down_when, is_site);
                 let mut row = match old_row {
-                    Some(row) if row.is_paused() == entry.paused => row.reconfigured(monitored),
-                    old_row => {
+                    Some(row) => row.reconfigured(monitored),
+                    None => {
                         let mut row = LiveRow::new(name.clone(), monitored, now);
                         row.resumed_at = resumed_at(entry, catalogue, now);
-                        if let Some(old) = old_row {
+                        if let Some(old) = old_index.and_then(|index| old_rows[*index].as_mut()) {
                             row.trust = old.trust;
                             row.reached_at = old.reached_at;
-                            row.own_address = old.own_address;
+                            row.own_address = std::mem::take(&mut old.own_address);
                         }
                         row
                     }
@@ -115,6 +122,15 @@ impl Rows {
                 row.has_alerts_off = entry.has_alerts_off;
                 row.outage_after = fleet.outage_after(entry.outage_after);
                 self.rows.push(row);
+            }
+        }
+        let is_dropped = |row: RowNo| old_rows[row].is_some();
+        for (old, new) in kept {
+            if let Some(mut causes) =
+                self.timelines.causes_before_edit(&self.layout, old, &is_dropped, now)
+            {
+                keep_latest(&mut causes, CHANGES_MAX);
+                self.rows[new].former_causes = causes;
             }
         }
         drop(old_indices);
@@ -245,6 +261,7 @@ impl Rows {
                 let voter =
                     Voter::new(&row.agent, &timeline, row.own_address.periods(), row.reached_at);
                 self.timelines.set_voter(row_no, voter);
+                self.timelines.set_former_causes(row_no, &row.former_causes);
                 self.timelines.set_row(&self.layout, row_no, timeline);
                 self.timelines.set_resolved(row_no, row.resolved);
             }

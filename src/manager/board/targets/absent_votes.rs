@@ -63,7 +63,7 @@ impl<'r> AlertTimeline<'r> {
         }
         changes.dedup_by_key(|(_, state)| *state);
         AlertTimeline {
-            timeline: Cow::Owned(Timeline { changes: changes.into(), scheduled: Vec::new() }),
+            timeline: Cow::Owned(Timeline { changes: changes.into(), ..Timeline::default() }),
             held_until: expiries.into_iter().filter(|at| is_held && *at > now).min(),
             expired_at,
         }

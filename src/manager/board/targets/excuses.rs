@@ -41,9 +41,7 @@ impl Round<'_> {
         let mut grace_end = None;
         if outage.noticed_at.is_some() {
             site_back_at = site_back_at.max(evidence.own_cut_end(target));
-            let down =
-                rows.of_target(target).filter(|row| rows.timeline(*row).state() == State::Down);
-            grace_end = down.filter_map(|row| rows.timelines().grace_end(row)).max();
+            grace_end = evidence.grace_end(target);
         }
         let grace_end = grace_end.max(site_back_at.map(|at| at.after(delays::GRACE)));
         let mut excuses = Vec::from_iter(grace_end.map(|until| Excuse {
@@ -74,10 +72,10 @@ impl Round<'_> {
 
     /// Returns a direct or indirect dependency of `target` that was silenced or in maintenance when the `failure`
     /// was new.
-    fn muted_dependency(&self, target: TargetNo, failure: Span) -> Option<TargetNo> {
+    pub(super) fn muted_dependency(&self, target: TargetNo, failure: Span) -> Option<TargetNo> {
         let rows = self.evidence.rows;
         let times = [failure.from, failure.until.min(failure.from.after(delays::GRACE))];
-        rows.layout().ancestors(target).into_iter().find(|dependency| {
+        rows.layout().ancestors(target).iter().copied().find(|dependency| {
             times.iter().any(|at| self.muted.cause(rows.name_and_group(*dependency), *at).is_some())
         })
     }
@@ -97,8 +95,12 @@ impl Round<'_> {
             return None;
         }
         let interval = rows.rules(target).interval;
+        // The timeline shows only the ends of a failure whose results are still in a backlog.
+        let streaks = rows.views_of(target).filter_map(|row| row.overtaking_streak);
+        let streaks = streaks.filter(|streak| outage.proven.from < streak.until);
+        let failed_at = streaks.map(|streak| streak.from).fold(outage.proven.from, Wall::min);
         let wait = AnswerWait {
-            last_answer: outage.proven.from.before(interval),
+            last_answer: failed_at.before(interval),
             from: answer_from,
             until: answer_from
                 .max(outage.noticed_at.unwrap_or_default())
@@ -127,9 +129,7 @@ struct AnswerWait {
 impl AnswerWait {
     /// Returns until when one agent's view of the `dependency` excuses the target, and under which rule.
     fn end_of_excuse(&self, dependency: &LiveRow) -> (Wall, Rule) {
-        let mut streaks = dependency.failure_streaks.iter();
-        let streak = streaks.rfind(|it| self.last_answer <= it.until && it.from <= self.until);
-        let back_at = streak.map(|streak| streak.until);
+        let back_at = self.return_of(dependency).filter(|at| self.last_answer <= *at);
         let answered_at = dependency.last_success_at.filter(|at| *at >= self.from);
         let Some(answered_at) = answered_at.filter(|_| back_at != Some(Wall::LAST)) else {
             return (self.until, Rule::Uncertain);
@@ -142,6 +142,16 @@ impl AnswerWait {
             Some(back_at) => (back_at.after(delays::GRACE).max(answered_at), Rule::Grace),
             None => (answered_at, Rule::Uncertain),
         }
+    }
+
+    /// Returns when the `dependency` was back after its latest failed probes, or [`Wall::LAST`] if it isn't.
+    fn return_of(&self, dependency: &LiveRow) -> Option<Wall> {
+        // Those probes may still be in a backlog, for which no alert waits.
+        if let Some(streak) = dependency.overtaking_streak.filter(|it| !it.is_ongoing()) {
+            return Some(streak.until.min(self.until));
+        }
+        let streak = dependency.failure_streaks.iter().rfind(|it| it.from <= self.until)?;
+        Some(streak.until)
     }
 }
 
@@ -173,12 +183,32 @@ impl LiveTarget {
         }
         if is.condition == Condition::Down {
             ends.extend(self.steadiness.must_fail_at(is.since));
+            // An outage from before that of a dependency may not have reached every receiver.
+            ends.extend(evidence.grace_end(target));
         }
         results.hold(ends.into_iter().filter(|end| *end <= now).max(), now)
     }
 }
 
 impl TargetEvidence<'_> {
+    /// If the ongoing outage of `target` has had another cause, returns when it began to count.
+    fn grace_end(&self, target: TargetNo) -> Option<Wall> {
+        let rows = self.rows;
+        let down = rows.of_target(target).filter(|row| rows.timeline(*row).state() == State::Down);
+        down.filter_map(|row| rows.timelines().grace_end(row)).max()
+    }
+
+    /// Returns whether a finished `outage` began just before that of a dependency, and ended with it. A server
+    /// that shuts down stops its services first, and the next probe shows that it is gone too.
+    pub(super) fn has_stopped_first(&self, target: TargetNo, outage: Span) -> bool {
+        let lead_max = delays::GRACE + delays::next_result(self.rows.target_config(target));
+        let changes = self.rows.target_timeline(target).changes.iter();
+        let within = changes.filter(|(at, _)| outage.contains(*at));
+        let mut rest = within.skip_while(|(_, state)| *state != State::Unreachable);
+        rest.next().is_some_and(|(at, _)| at.since(outage.from) <= lead_max)
+            && rest.all(|(_, state)| *state != State::Down)
+    }
+
     /// Returns the outage of `target` that has lasted `since` that time, and was `noticed_at` another.
     pub(super) fn ongoing_outage(
         &self,

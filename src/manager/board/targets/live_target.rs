@@ -21,7 +21,7 @@ use crate::manager::board::saved::FinishedOutage;
 use crate::manager::evaluate::certificate::{latest_warning, next_warning};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
-use crate::manager::evaluate::timeline::Timeline;
+use crate::manager::evaluate::timeline::{Timeline, periods_in};
 use crate::manager::gate::target::{FastAgain, NewState, hold_change};
 use crate::manager::gate::unsteady::Steadiness;
 use crate::manager::gate::{Facts, Hold, Rule};
@@ -61,6 +61,8 @@ pub struct LiveTarget {
     pub steadiness: Steadiness,
     /// The most recent finished outages, in the order in which the manager learned of them.
     pub outages: FinishedOutages,
+    /// The same for its failures together with a dependency, which are news only to some receivers.
+    pub shared_outages: FinishedOutages,
     pub gaps: Gaps,
     /// The periods in which the target had, or could still turn out to have, an outage before the
     /// latest edit or restart. `None` once it has been evaluated since.
@@ -74,8 +76,8 @@ pub struct LiveTarget {
 }
 
 times!(LiveTarget: announced, certificate, partial_outage, unmuted_at, lost_at, visible_at,
-    held_since, hold, steadiness, outages, gaps, before_edit, vote_expires_at; name, muted, timer_at, is_edited,
-    has_lapsed_certificate, awaited);
+    held_since, hold, steadiness, outages, shared_outages, gaps, before_edit, vote_expires_at;
+    name, muted, timer_at, is_edited, has_lapsed_certificate, awaited);
 
 /// The outcome of evaluating a target.
 #[derive(Debug, Default)]
@@ -125,6 +127,7 @@ impl LiveTarget {
         self.update_visibility(rows, target, now);
         let mut evaluation = self.evaluate_state(target, round, last_outage_no);
         evaluation.is_unsettled |= awaits_turn;
+        evaluation.is_unsettled |= self.record_shared_outages(target, round, last_outage_no);
         self.evaluate_certificate(rows, target, now, &mut evaluation);
         self.evaluate_partial_outage(target, round, last_outage_no, &mut evaluation);
         self.before_edit = None;
@@ -636,6 +639,7 @@ impl LiveTarget {
         let downtime = self.steadiness.counted_part(outage, proven.until);
         let counts = !is_muted && !is_of_site && !is_revealed(self.before_edit.as_deref(), outage);
         let is_news = counts
+            && (is_reported || !round.evidence.has_stopped_first(target, outage))
             && self.steadiness.record_with(downtime, is_reported, round.now)
             && !self.steadiness.is_damped()
             && excuses.is_empty();
@@ -644,6 +648,48 @@ impl LiveTarget {
             self.outages.mark_reported();
         }
         (counts && !was_announced).then(|| self.outage_change(outage))
+    }
+
+    /// Records the finished failures during which the target was unreachable. Returns whether one of them waits
+    /// for a backlog.
+    fn record_shared_outages(
+        &mut self,
+        target: TargetNo,
+        round: Round<'_>,
+        last_outage_no: &mut u64,
+    ) -> bool {
+        let rows = round.evidence.rows;
+        let changes = &rows.target_timeline(target).changes;
+        let unreachable = periods_in(changes, &[State::Unreachable]);
+        if unreachable.is_empty() {
+            return false;
+        }
+        let unexcused = changes.iter().map(|&(at, state)| {
+            (at, if state == State::Unreachable { State::Down } else { state })
+        });
+        let timeline =
+            Timeline { changes: Vec::from_iter(unexcused).into(), ..Timeline::default() };
+        let mut is_waiting = false;
+        for outage in timeline.outages() {
+            if outage.is_ongoing()
+                || unreachable.within(outage).next().is_none()
+                || self.shared_outages.contains(&outage)
+            {
+                continue;
+            }
+            let is_new = !is_revealed(self.before_edit.as_deref(), outage);
+            if is_new && round.evidence.has_backlog(target, round.now) {
+                is_waiting = true;
+                continue;
+            }
+            let end = Span { from: outage.until.offset_by(-1), ..outage };
+            let is_news = is_new
+                && round.muted.cause(rows.name_and_group(target), end.from).is_none()
+                && round.muted_dependency(target, end).is_none()
+                && self.outages.after(0).all(|own| own.overlap(outage).is_none());
+            self.shared_outages.record(outage, is_news, last_outage_no);
+        }
+        is_waiting
     }
 
     /// If the target has recovered from its last announced outage and has already gone down again,

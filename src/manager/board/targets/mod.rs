@@ -148,6 +148,10 @@ impl Targets {
         for (name, outage) in &saved.outages {
             self.listed_or_removed(rows, rename(name)).outages.push(*outage);
         }
+        for (name, outage) in &saved.shared_outages {
+            let Some(target) = find(name) else { continue };
+            self.targets[target].shared_outages.push(*outage);
+        }
         self.limit_removed();
     }
 
@@ -216,6 +220,9 @@ impl Targets {
             }
             for outage in target.outages.all() {
                 saved.outages.push((name.clone(), *outage));
+            }
+            for outage in target.shared_outages.all() {
+                saved.shared_outages.push((name.clone(), *outage));
             }
         }
     }

@@ -17,6 +17,11 @@ struct Rack {
     faults: Vec<(&'static str, Range<u64>)>,
     receiver: Receiver,
     second: u64,
+    /// What the agent has recorded, and how many of those records the manager has.
+    records: Vec<Record>,
+    delivered: usize,
+    /// Before this second, the manager gets only the latest results.
+    backlog_until: u64,
     /// The events that the receiver has got, and when.
     told: Vec<(u64, AlertEvent)>,
 }
@@ -27,7 +32,7 @@ impl Rack {
         let play = Play::new(&["a"], &["host", "vm", "web"], MAJORITY);
         let mut play = play.depends("web", &["vm"]).depends("vm", &["host"]);
         play.fleet.defaults.settings.interval = Some(Duration::from_secs(interval_s));
-        play.show(0);
+        play.edit(0, |_| {});
         let text = format!(
             r#"{{"targets": ["host a:1", "vm a:2", "web a:3"],
                 "alerts": [{{"name": "ops", "run": ["/log"], "group_wait": "0s", "targets": {targets}}}]}}"#
@@ -35,7 +40,17 @@ impl Rack {
         let rule = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap().alerts.remove(0);
         let selection = play.fleet.select(&rule.targets);
         let receiver = Receiver::new(rule, selection, Default::default());
-        Rack { play, interval_s, faults: faults.to_vec(), receiver, second: 0, told: Vec::new() }
+        Rack {
+            play,
+            interval_s,
+            faults: faults.to_vec(),
+            receiver,
+            second: 0,
+            records: Vec::new(),
+            delivered: 0,
+            backlog_until: 0,
+            told: Vec::new(),
+        }
     }
 
     fn silenced(mut self, target: &str) -> Rack {
@@ -45,18 +60,83 @@ impl Rack {
     }
 
     /// Like an agent, this probes a target at least every 30 s after a failure.
+    fn probe(&mut self, second: u64) {
+        for (target, phase) in [("web", 2), ("vm", 4), ("host", 6)] {
+            let since = at(second.saturating_sub(60));
+            let has_failed =
+                self.results_of(target).take_while(|it| it.at >= since).any(|it| !it.ok());
+            let interval_s = if has_failed { self.interval_s.min(30) } else { self.interval_s };
+            let is_probed = self.play.fleet.target(&name(target)).is_some_and(|it| !it.paused);
+            if is_probed && second % interval_s == phase {
+                let mut faults = self.faults.iter();
+                let fails = faults.any(|(of, time)| *of == target && time.contains(&second));
+                let seq = self.records.len() as u64 + 1;
+                let failure = fails.then_some("connect: timed out");
+                self.records.push(record(seq, second, target, 1_000, failure));
+            }
+        }
+    }
+
+    /// Iterates over the results of `target`, newest first.
+    fn results_of(&self, target: &str) -> impl Iterator<Item = &Sample> {
+        self.records.iter().rev().filter_map(move |record| match &record.body {
+            Body::Result(sample) if sample.target.as_str() == target => Some(sample),
+            _ => None,
+        })
+    }
+
+    fn latest_result(&self, target: &FleetTarget) -> Option<TargetNow> {
+        let last = self.results_of(target.name.as_str()).next()?;
+        let alike = self.results_of(target.name.as_str()).take_while(|it| it.ok() == last.ok());
+        Some(TargetNow {
+            target: target.name.clone(),
+            address: target.address.clone(),
+            ok: last.ok(),
+            at: last.at,
+            us: last.us,
+            since: alike.last()?.at,
+            failure: last.failure.as_ref().map(|it| (it.why, it.text.clone())),
+        })
+    }
+
+    /// Stops the manager until the second `end`. It then replays the records of the last hour.
+    fn stop_until(&mut self, end: u64) {
+        self.play.board.mark_evaluated(at(self.second));
+        (self.second..end).step_by(2).for_each(|second| self.probe(second));
+        self.second = end;
+        let replay_from = at(end.saturating_sub(3_600));
+        let mut history = self.records[..self.delivered].to_vec();
+        history.retain(|record| record.at >= replay_from);
+        self.play.restart_with(end, &history, |agent| agent.replay_from = replay_from);
+        self.play.link("a", end, true);
+        let Receiver { rule, state, .. } = self.receiver.clone();
+        let selection = self.play.fleet.select(&rule.targets);
+        self.receiver = Receiver::new(rule, selection, state);
+        self.send_latest_results(end);
+    }
+
+    fn send_latest_results(&mut self, second: u64) {
+        let targets = self.play.fleet.targets.iter().filter(|it| !it.paused);
+        let latest = Vec::from_iter(targets.filter_map(|it| self.latest_result(it)));
+        let seq = self.records.len() as u64;
+        self.play.board.apply_latest_results(&name("a"), E, seq, &latest, at(second));
+    }
+
+    fn edit(&mut self, second: u64, change: impl FnOnce(&mut Fleet)) {
+        self.run_until(second);
+        self.play.edit(second, change);
+    }
+
     fn run_until(&mut self, end: u64) {
         for second in (self.second..end).step_by(2) {
-            for (target, phase) in [("web", 2), ("vm", 4), ("host", 6)] {
-                let rows = &self.play.board.rows;
-                let row = rows.any_row(rows.find_target(&name(target)).unwrap());
-                let has_failed = row.last_failure_at >= Some(at(second.saturating_sub(60)));
-                let interval_s = if has_failed { self.interval_s.min(30) } else { self.interval_s };
-                if second % interval_s == phase {
-                    let mut faults = self.faults.iter();
-                    let fails = faults.any(|(of, time)| *of == target && time.contains(&second));
-                    self.play.one(second, "a", target, !fails);
+            self.probe(second);
+            if second < self.backlog_until {
+                self.send_latest_results(second);
+            } else {
+                for record in &self.records[self.delivered..] {
+                    self.play.board.record(&name("a"), E, record, |at| at, at(second));
                 }
+                self.delivered = self.records.len();
             }
             self.play.settle(second);
             let now = at(second);
@@ -75,6 +155,13 @@ impl Rack {
         self.run_until(1500);
         let of_web = self.told.iter().filter(|(_, event)| *event.subject.name() == name("web"));
         of_web.map(|(second, event)| (*second, event.on)).collect()
+    }
+
+    /// Like [`Rack::finish`], but returns whether each event is about a `past` outage, or else its kind.
+    fn kinds(&mut self) -> Vec<&str> {
+        self.run_until(1500);
+        let of_web = self.told.iter().filter(|(_, event)| *event.subject.name() == name("web"));
+        of_web.map(|(_, event)| if event.is_past() { "past" } else { event.on.as_str() }).collect()
     }
 
     fn texts(&self) -> Vec<&str> {
@@ -245,4 +332,135 @@ fn such_a_receiver_is_spared_the_repeats_of_the_cause() {
     owner.finish();
     let outages = owner.told.iter().filter(|(_, event)| event.is.condition == Condition::Down);
     assert_eq!(kinds.filter(|kind| *kind == EventKind::Down).count(), outages.count());
+}
+
+#[test]
+fn a_target_has_its_two_minutes_while_a_backlog_hides_the_outage_of_its_dependency() {
+    for interval_s in [10, 300] {
+        // The manager stops before the failure, or after it has announced that.
+        for stopped_at in [200, 450] {
+            for (until, count) in [(790, 0), (FOR_EVER, 1)] {
+                let faults = [("vm", 300..700), ("web", 300..until)];
+                let expected = Rack::new(interval_s, ALL, &faults).finish();
+                assert_eq!(expected.len(), count);
+                let mut rack = Rack::new(interval_s, ALL, &faults);
+                rack.run_until(stopped_at);
+                rack.backlog_until = 1_000;
+                rack.stop_until(730);
+                assert_eq!(rack.finish(), expected, "at {interval_s} s from {stopped_at}");
+                assert!(rack.texts().iter().any(|text| text.starts_with("vm ")));
+            }
+        }
+    }
+}
+
+#[test]
+fn a_backlog_delays_no_alert_about_a_target_that_has_answered_since_its_dependency_returned() {
+    let mut rack =
+        Rack::new(10, ALL, &[("vm", 300..660), ("web", 300..660), ("web", 690..FOR_EVER)]);
+    rack.run_until(200);
+    rack.backlog_until = 1_000;
+    rack.stop_until(730);
+    assert_eq!(rack.finish(), [(730, EventKind::Down)]);
+}
+
+#[test]
+fn a_receiver_that_selects_only_the_target_learns_what_the_manager_has_missed() {
+    // The target returns before the manager, or is still starting then.
+    for (interval_s, until, length) in
+        [(10, 620, "5 min 20 s"), (10, 700, "6 min 40 s"), (300, 620, "5 min 30 s")]
+    {
+        for (targets, silenced, is_told) in [
+            (WEB, "other", true),
+            (WEB, "host", false),
+            (WEB, "vm", false),
+            (WEB, "web", false),
+            (r#"["web", "vm"]"#, "other", false),
+            (ALL, "other", false),
+        ] {
+            let faults = [("host", 300..600), ("vm", 300..600), ("web", 300..until)];
+            let mut rack = Rack::new(interval_s, targets, &faults).silenced(silenced);
+            rack.run_until(200);
+            rack.stop_until(680);
+            let what = format!("{targets} {silenced} at {interval_s} s");
+            assert_eq!(rack.kinds(), Vec::from_iter(is_told.then_some("past")), "{what}");
+            if is_told {
+                let [text] = rack.texts()[..] else { panic!("{what}") };
+                assert!(text.contains(length) && !text.contains("host"), "{text}");
+                rack.stop_until(1_510);
+                rack.run_until(1_600);
+                assert_eq!(rack.told.len(), 1);
+            }
+        }
+    }
+}
+
+#[test]
+fn such_a_receiver_hears_of_no_outage_twice_and_of_none_whose_cause_was_brief() {
+    let mut rack = Rack::new(10, WEB, &[("vm", 300..600), ("web", 300..620)]);
+    rack.run_until(500);
+    rack.backlog_until = 900;
+    rack.stop_until(680);
+    assert_eq!(rack.kinds(), ["down", "up"]);
+
+    let mut rack = Rack::new(10, WEB, &[("vm", 300..340), ("web", 300..440)]);
+    rack.receiver.rule.group_wait = Duration::from_secs(60);
+    assert_eq!(rack.finish(), []);
+}
+
+#[test]
+fn a_service_that_stops_just_before_its_server_is_announced_only_if_it_stays_down() {
+    for (interval_s, wait_s, server_from) in [(10, 120, 400), (300, 300, 600)] {
+        for (until, expected) in [(1_010, &[][..]), (FOR_EVER, &["down"])] {
+            let faults = [("web", 300..until), ("vm", server_from..900)];
+            let mut rack = Rack::new(interval_s, ALL, &faults);
+            rack.receiver.rule.group_wait = Duration::from_secs(wait_s);
+            assert_eq!(rack.kinds(), expected, "at {interval_s} s");
+            assert_eq!(rack.play.board.timeline(&name("web")).unwrap().outages()[0].from, at(302));
+        }
+    }
+}
+
+#[test]
+fn a_service_that_stopped_long_before_its_server_has_an_outage_of_its_own() {
+    let mut rack = Rack::new(10, ALL, &[("web", 300..700), ("vm", 460..690)]);
+    rack.run_until(200);
+    rack.stop_until(800);
+    assert_eq!(rack.kinds(), ["past"]);
+}
+
+#[test]
+fn a_dependency_that_is_paused_or_removed_still_explains_the_past() {
+    let pause: fn(&mut Fleet) = |fleet| fleet.targets[1].paused = true;
+    let remove: fn(&mut Fleet) = |fleet| {
+        fleet.targets[2].depends_on.clear();
+        fleet.targets.remove(1);
+    };
+    for (interval_s, due) in [(10, 622), (300, 632)] {
+        for (edit, is_restarted) in [(pause, false), (pause, true), (remove, false), (remove, true)]
+        {
+            for (until, expected) in [(600, &[][..]), (FOR_EVER, &[(due, EventKind::Down)])] {
+                let mut rack =
+                    Rack::new(interval_s, ALL, &[("vm", 300..FOR_EVER), ("web", 300..until)]);
+                rack.edit(500, edit);
+                if is_restarted {
+                    rack.run_until(520);
+                    rack.stop_until(530);
+                }
+                assert_eq!(rack.finish(), expected, "at {interval_s} s, {is_restarted}");
+                let outages = rack.play.board.timeline(&name("web")).unwrap().outages();
+                assert!(outages.iter().all(|outage| outage.from == at(500)), "{outages:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_brief_pause_of_a_failed_dependency_blames_nobody() {
+    let mut rack = Rack::new(10, ALL, &[("vm", 300..900), ("web", 300..950)]);
+    for (second, is_paused) in [(500, true), (510, false), (1_200, true), (1_210, false)] {
+        rack.edit(second, |fleet| fleet.targets[1].paused = is_paused);
+    }
+    assert_eq!(rack.finish(), []);
+    assert_eq!(rack.play.board.timeline(&name("web")).unwrap().outages(), []);
 }

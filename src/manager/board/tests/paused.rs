@@ -15,7 +15,7 @@ fn play() -> Play {
 }
 
 impl Play {
-    fn edit(&mut self, second: u64, change: impl FnOnce(&mut Fleet)) {
+    pub(super) fn edit(&mut self, second: u64, change: impl FnOnce(&mut Fleet)) {
         change(&mut self.fleet);
         self.fleet.update_catalogue(at(second));
         self.show(second);
@@ -151,7 +151,7 @@ fn after_a_restart_a_result_lasts_as_long_as_the_interval_at_its_time() {
 }
 
 #[test]
-fn a_paused_target_excuses_nothing_as_a_dependency_or_an_anchor() {
+fn a_paused_dependency_or_anchor_excuses_nothing_after_two_minutes() {
     let edits: [fn(&mut Fleet); 2] = [
         |fleet| fleet.targets[0].depends_on = vec![name("gateway")],
         |fleet| fleet.agents[0].anchors = vec![name("gateway")],
@@ -162,8 +162,10 @@ fn a_paused_target_excuses_nothing_as_a_dependency_or_an_anchor() {
         play.rows(10, "a", "++ xx xx xx");
         assert_ne!(play.verdict(41, "db"), State::Down);
         play.set_paused(45, 1, true);
-        play.rows(50, "a", "x. x. x. x.");
-        let view = BoardView { board: &play.board, now: at(80) };
+        play.rows(50, "a", &["x."; 12].join(" "));
+        assert_eq!(BoardView { board: &play.board, now: at(160) }.failing(), []);
+        play.rows(170, "a", "x.");
+        let view = BoardView { board: &play.board, now: at(170) };
         assert_eq!(view.failing(), [Subject::Target(name("db"))]);
     }
 }

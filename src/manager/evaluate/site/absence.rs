@@ -273,7 +273,11 @@ mod tests {
         ] {
             let changes =
                 vec![(Wall(1), State::Up), (down.from, State::Down), (down.until, State::Up)];
-            let timeline = &Timeline { changes: changes.into(), scheduled: vec![scheduled] };
+            let timeline = &Timeline {
+                changes: changes.into(),
+                scheduled: vec![scheduled],
+                ..Timeline::default()
+            };
             let interval = Duration::from_secs(10);
             let row = RowHistory { timeline, interval, is_public: true, uses_tcp: true };
             let disconnection = Disconnection { rows: vec![row], ..without_evidence() };
@@ -305,7 +309,11 @@ mod tests {
             [(true, State::Up, false), (true, State::Down, true), (false, State::Up, true)]
         {
             let changes = vec![(Wall(1), State::Up), (Wall(100_000), state)];
-            let timeline = &Timeline { changes: changes.into(), scheduled: vec![span(1, 400)] };
+            let timeline = &Timeline {
+                changes: changes.into(),
+                scheduled: vec![span(1, 400)],
+                ..Timeline::default()
+            };
             let interval = Duration::from_secs(10);
             let rows = vec![RowHistory { timeline, interval, is_public: true, uses_tcp: !is_ping }];
             let disconnection =

@@ -34,6 +34,8 @@ pub struct DayRow {
     pub group: Option<Name>,
     pub scheduled: Vec<Span>,
     pub changes: PackedChanges,
+    /// See [`Timeline::last_failures`].
+    pub last_failures: Vec<Wall>,
     /// This includes the cause of an outage that began before the day.
     pub causes: Vec<(Wall, Failure)>,
     pub traces: Vec<DatedTrace>,
@@ -57,9 +59,9 @@ pub struct CheckIn {
     pub run: JobRun,
 }
 
-object_fields!(DayRow: id, target, group, scheduled, changes, causes or Vec::new(), traces or Vec::new(),
-    resolved, own_address or Spans::default(), certificates or Vec::new(),
-    check_ins or Vec::new(), figures);
+object_fields!(DayRow: id, target, group, scheduled, changes, last_failures or Vec::new(),
+    causes or Vec::new(), traces or Vec::new(), resolved, own_address or Spans::default(),
+    certificates or Vec::new(), check_ins or Vec::new(), figures);
 object_fields!(SeenCertificate: at, certificate);
 object_fields!(CheckIn: agent_time, run as inline);
 object_fields!(Failure: why, text);
@@ -95,6 +97,7 @@ impl DayRow {
         if kept.covers(day) {
             return;
         }
+        self.last_failures.retain(|at| kept.contains(*at));
         self.traces.retain(|trace| kept.contains(trace.at));
         self.check_ins.retain(|check_in| kept.contains(check_in.run.at));
         if self.scheduled.last().is_none_or(|last| !kept.contains(last.until.offset_by(-1))) {
@@ -198,6 +201,7 @@ impl RowRecorder {
 #[derive(Default)]
 pub struct ArchivedTimeline {
     changes: Vec<StateChange>,
+    last_failures: Vec<Wall>,
     pub scheduled: Spans,
     own_address: Spans,
     /// The time for which the records count instead.
@@ -210,6 +214,8 @@ impl ArchivedTimeline {
         let scheduled = Spans::new(row.scheduled.clone()).intersection(valid);
         scheduled.iter().for_each(|span| self.scheduled.insert(span));
         row.own_address.intersection(valid).iter().for_each(|span| self.own_address.insert(span));
+        self.last_failures.extend(&row.last_failures);
+        keep_latest(&mut self.last_failures, changes_max);
 
         let changes = restrict(Cow::Borrowed(&row.changes.0), valid);
         let Some(&(from, state)) = changes.first() else { return };
@@ -262,6 +268,7 @@ impl ArchivedTimeline {
         Timeline {
             changes: overlay(&self.changes, &recorded.changes, &self.replayed).into(),
             scheduled: Spans::new(self.scheduled.iter().chain(later).collect()).into(),
+            last_failures: [&self.last_failures[..], &recorded.last_failures].concat(),
         }
     }
 }
@@ -278,6 +285,7 @@ mod tests {
 
     fn row(scheduled: Span, state: State) -> DayRow {
         DayRow {
+            last_failures: Vec::new(),
             id: TargetId::default(),
             target: "web".parse().unwrap(),
             group: None,
@@ -315,8 +323,11 @@ mod tests {
         let mut timeline = ArchivedTimeline::default();
         timeline.append(&row(span(10, 40), Up), &Spans::new(vec![span(10, 40)]), 100);
         timeline.finish(span(15, 50), &Spans::new(vec![span(20, 25), span(40, 50)]));
-        let recorded =
-            Timeline { changes: vec![(Wall(0), Down)].into(), scheduled: vec![span(0, 50)] };
+        let recorded = Timeline {
+            changes: vec![(Wall(0), Down)].into(),
+            scheduled: vec![span(0, 50)],
+            ..Timeline::default()
+        };
 
         let joined = timeline.joined(&recorded);
         assert_eq!(joined.scheduled, [span(15, 50)]);

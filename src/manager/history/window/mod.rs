@@ -9,6 +9,7 @@
 
 mod agent_rows;
 mod charts;
+mod long_failures;
 mod older_formats;
 pub(super) mod reading;
 
@@ -155,6 +156,8 @@ pub struct HistoryWindow<C> {
     pub(super) connections: HashMap<Name, SiteContext>,
     /// When agents first reached their targets, as far as the manager has saved that.
     reached_at: BTreeMap<RowName, Wall>,
+    /// What some rows measured before the period that is read. See [`long_failures`].
+    earlier: BTreeMap<RowName, Timeline>,
     /// The latest verdict on each agent's doubts that `timelines` reflects.
     applied_verdicts: HashMap<Name, Option<Verdict>>,
 }
@@ -257,7 +260,7 @@ impl<C: Statistics> HistoryWindow<C> {
         self.update_timelines(self.scope.read.until);
         self.read_more(Some(self.missing_witnesses().into_iter().collect()))?;
         self.update_timelines(self.scope.read.until);
-        Ok(())
+        self.date_long_failures()
     }
 
     /// Reads those of `agents` that are not in the scope yet. After a failure, it has those that were read.
@@ -337,9 +340,13 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let measured_at = now.min(self.scope.window.until);
         for name in changed {
             let reached_at = self.reached_at.get(&name).copied();
+            let earlier = self.earlier.get(&name);
             let RowName { target, agent } = name;
             if let Some(row) = self.row_no(&target, &agent) {
-                let measured = self.measured(&target, &agent, measured_at);
+                let mut measured = self.measured(&target, &agent, measured_at);
+                if let Some(earlier) = earlier {
+                    long_failures::prepend(earlier, &mut measured, self.scope.window.from);
+                }
                 let own =
                     self.rows_of(&target, &agent).flat_map(|row| Vec::from(row.at_own_address()));
                 let voter = Voter::new(&agent, &measured, Spans::new(own.collect()), reached_at);
@@ -1102,7 +1109,7 @@ fn merge_timelines(a: Timeline, b: Timeline) -> Timeline {
     // Merge the two timelines, so that each fills in the periods in which the other has no results.
     let both = combine_rows(&Versioned::default(), &[&a, &b]);
     let scheduled = Spans::new([a.scheduled, b.scheduled].concat()).into();
-    Timeline { scheduled, ..both }
+    Timeline { scheduled, last_failures: [a.last_failures, b.last_failures].concat(), ..both }
 }
 
 /// Returns the cause that is closest to the start of `outage`, of those recorded before its end.

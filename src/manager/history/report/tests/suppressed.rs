@@ -216,3 +216,69 @@ fn agents_that_stopped_probing_a_dependency_use_its_verdict() {
     let report = run(data.path(), &fleet, SINCE, NOW).unwrap();
     assert_eq!(down(&report.targets[0].all), NONE);
 }
+
+/// Returns a fleet in which `db` depends on `router`.
+fn pair(interval_s: u64) -> Fleet {
+    let text = format!(
+        r#"{{"agents":[{{"name":"attic","address":"h:1"}}], "defaults":{{"interval":"{interval_s}s"}},
+        "targets":[{{"name":"db","address":"w:80","depends_on":["router"]}}, "router r:1"]}}"#
+    );
+    parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap()
+}
+
+/// Writes the results of that fleet at these `times`. Each target fails within its period. All are in seconds
+/// before now.
+fn write_pair(data: &Path, times: impl Iterator<Item = u64>, db: (u64, u64), router: (u64, u64)) {
+    called(data, Id(7), "attic");
+    let mut h = epoch(data, Id(7), 1, E, 4_000);
+    for left in times {
+        for (target, (from, to)) in [("db", db), ("router", router)] {
+            h.put(ago(left * S), result(target, ago(left * S), left > from || left <= to));
+        }
+    }
+}
+
+#[test]
+fn a_report_has_the_same_verdict_however_long_ago_the_dependency_failed() {
+    for (interval_s, failed_s) in [(10, 9_000), (300, 9_000), (300, 150_000)] {
+        for (db_from, expected_s) in [(failed_s, 0), (failed_s - 900, 1_000)] {
+            let data = tempfile::tempdir().unwrap();
+            let times = (1..=failed_s / interval_s + 5).rev().map(|count| count * interval_s);
+            write_pair(data.path(), times, (db_from, 0), (failed_s, 0));
+            let report = run(data.path(), &pair(interval_s), SINCE, NOW).unwrap();
+            let down_s = report.targets[0].all.uptime.down_ms / S;
+            assert_eq!(down_s, expected_s, "{interval_s} {failed_s}");
+        }
+    }
+}
+
+#[test]
+fn a_target_that_fails_a_probe_after_its_two_minutes_has_an_outage() {
+    // The dependency is back 600 s ago. As after any failure, the probes are 30 s apart.
+    for (db_to, expected) in [(480, NONE), (420, (1, 180, 1, 180))] {
+        let data = tempfile::tempdir().unwrap();
+        write_pair(data.path(), (1..=40).rev().map(|count| count * 30), (900, db_to), (900, 600));
+        let report = run(data.path(), &pair(300), SINCE, NOW).unwrap();
+        assert_eq!(down(&report.targets[0].all), expected, "{db_to}");
+    }
+}
+
+#[test]
+fn resuming_a_failed_dependency_excuses_nothing_that_happened_during_its_pause() {
+    let mut fleet = pair(10);
+    for (left, is_paused) in [(2_000, false), (800, true), (300, false)] {
+        fleet.targets[1].paused = is_paused;
+        fleet.update_catalogue(ago(left * S));
+    }
+    let data = tempfile::tempdir().unwrap();
+    let mut h = history(data.path(), 7, "attic");
+    for left in (1..=100).rev().map(|tens| tens * 10) {
+        let at = ago(left * S);
+        h.put(at, result("db", at, left > 760));
+        if !(301..=800).contains(&left) {
+            h.put(at, result("router", at, left > 850));
+        }
+    }
+    let report = run(data.path(), &fleet, SINCE, NOW).unwrap();
+    assert_eq!(report.targets[0].all.uptime.down_ms, 460 * S);
+}

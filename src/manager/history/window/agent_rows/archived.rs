@@ -205,7 +205,8 @@ impl<C: Statistics> HistoricalRow<C> {
     }
 
     fn into_day_row(mut self, scope: &Scope, target: &CatalogueTarget, span: Span) -> DayRow {
-        let timeline = self.timeline(scope.read.until).restricted_to(&Spans::new(vec![span]));
+        let mut timeline = self.timeline(scope.read.until).restricted_to(&Spans::new(vec![span]));
+        timeline.last_failures.retain(|at| span.contains(*at));
         let own_address =
             self.at_own_address().intersection(&Spans::new(timeline.scheduled.clone()));
         let began_down = timeline
@@ -228,6 +229,7 @@ impl<C: Statistics> HistoricalRow<C> {
             changes: PackedChanges(
                 timeline.changes.iter().copied().filter(|(at, _)| *at < span.until).collect(),
             ),
+            last_failures: timeline.last_failures,
             scheduled: timeline.scheduled,
             causes: self.causes,
             traces: self.traces,
