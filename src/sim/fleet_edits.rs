@@ -40,6 +40,8 @@ type CheckResult = Result<(), String>;
 
 struct Run {
     fleet: Fleet,
+    /// Whether the only edits are those that pause, remove and restore a dependency.
+    edits_dependency: bool,
     /// Whether agents stay connected, so that no result is late and times are exact.
     is_exact: bool,
     /// The periods in which a manager was disconnected from one of its agents.
@@ -62,22 +64,59 @@ fn run_seed(seed: u64) -> CheckResult {
     if seed % 4 < 2 {
         fleet.operator.use_pauses_and_goals();
     }
-    fleet.save_fleet();
-    let delay = Duration::from_millis(1);
-    fleet.quality = Some(Quality { delay, bytes_per_s: 10_000_000, doubles: false });
-    let mut run = Run {
-        fleet,
-        is_exact: seed % 2 == 0,
-        cuts: Vec::new(),
-        silences: Vec::new(),
-        missed_names: Vec::new(),
-        reports: Vec::new(),
-    };
+    let mut run = Run::new(fleet, seed % 2 == 0);
     run.play().map_err(|wrong| wrong.to_string())?;
     (0..run.fleet.managers.len()).try_for_each(|m| run.check(m))
 }
 
+/// Like [`run_seed`], but a dependency keeps failing with its dependants, and is paused and removed meanwhile.
+fn run_dependency_seed(seed: u64) -> CheckResult {
+    let (_time, _disk) = (time::start(seed), disk::start());
+    let mut fleet = Fleet::new(seed);
+    fleet.history_limit = u64::MAX;
+    fleet.operator.depend_on_first();
+    let mut run = Run { edits_dependency: true, ..Run::new(fleet, false) };
+    run.play_dependency().map_err(|wrong| wrong.to_string())?;
+    (0..run.fleet.managers.len()).try_for_each(|m| run.check(m))
+}
+
 impl Run {
+    fn new(mut fleet: Fleet, is_exact: bool) -> Run {
+        fleet.save_fleet();
+        let delay = Duration::from_millis(1);
+        fleet.quality = Some(Quality { delay, bytes_per_s: 10_000_000, doubles: false });
+        Run {
+            fleet,
+            edits_dependency: false,
+            is_exact,
+            cuts: Vec::new(),
+            silences: Vec::new(),
+            missed_names: Vec::new(),
+            reports: Vec::new(),
+        }
+    }
+
+    fn play_dependency(&mut self) -> Result<(), Violation> {
+        for _ in 0..super::brief_or(1, 2) {
+            self.fleet.run_until(clock::mono().after(DECIDED_WITHIN))?;
+            self.remember_reports();
+            (0..TARGETS).for_each(|t| self.fleet.flip(t));
+            self.fleet.run_until(clock::mono().after(CONFIRMED_WITHIN))?;
+            // The dependency returns first, and may be edited before each return.
+            for t in 0..TARGETS {
+                self.rest(40_000)?;
+                if self.fleet.dice.once_in(2) {
+                    self.fleet.operator.edit_dependency(&mut self.fleet.dice);
+                    self.fleet.save_fleet();
+                }
+                self.rest(60_000)?;
+                self.fleet.flip(t);
+            }
+        }
+        self.fleet.run_until(clock::mono().after(DECIDED_WITHIN))?;
+        self.fleet.calm()
+    }
+
     fn play(&mut self) -> Result<(), Violation> {
         let end = clock::mono().after(super::brief_or(LASTS / 3, LASTS));
         while clock::mono() < end {
@@ -265,7 +304,7 @@ impl Run {
         let operator = &self.fleet.operator;
         let touches = |span: &Span| span.from <= announced.until && announced.from <= span.until;
         // A dependency or an anchor may later turn out to have failed too.
-        let may_be_suppressed = operator.has_depended(t)
+        let may_be_suppressed = (operator.has_depended(t) && !self.edits_dependency)
             || operator.anchored_from.is_some_and(|from| from < announced.until);
         // Late results may show that the target responded.
         let was_late = self.cuts.iter().any(|(of, cut)| *of == m && touches(cut));
@@ -396,6 +435,16 @@ fn an_open_warning_covers_a_short_outage() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn no_edit_changes_what_was_announced() {
+    check_seeds(run_seed);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn whatever_is_announced_beside_a_paused_or_removed_dependency_is_in_the_report() {
+    check_seeds(run_dependency_seed);
+}
+
+fn check_seeds(run_seed: fn(u64) -> CheckResult) {
     let from = super::setting("TCPMON_SEED", 1);
     let seeds = from..from + super::setting("TCPMON_SEEDS", super::scaled(3, 1000));
     let fails = |seed: &u64| {

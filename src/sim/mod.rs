@@ -19,7 +19,8 @@
 //!   report if its target ever had a dependency, or after an anchor was set, or if it touches
 //!   excluded maintenance or a period with late results. In runs with offline agents, the two need
 //!   only overlap. Result counts are not compared for withdrawn targets, or once maintenance is
-//!   excluded. Devices are muted, and edited only while all managers run.
+//!   excluded. Devices are muted, and edited only while all managers run. The runs that only pause and
+//!   remove a dependency have no exemption for its dependants.
 //! - `blinded`: Intervals are at most 20 s, and `group_wait` is 10 s. A flapping target need not be
 //!   reported as recovered, and other recoveries may take ten more minutes after the first round.
 //! - `topology`: Only its promises hold for every seed, and its other checks are counted. A

@@ -175,6 +175,23 @@ impl Operator {
         }
     }
 
+    /// Makes all other targets depend on the first.
+    pub fn depend_on_first(&mut self) {
+        for entry in &mut self.targets[1..] {
+            entry.depends = true;
+            entry.has_depended = true;
+        }
+    }
+
+    /// Pauses or removes the first target, or undoes that.
+    pub fn edit_dependency(&mut self, dice: &mut SeededRng) {
+        let first = &mut self.targets[0];
+        let is_withdrawn = first.is_listed && !first.is_paused;
+        first.is_paused = is_withdrawn && dice.once_in(2);
+        first.is_listed = !is_withdrawn || first.is_paused;
+        first.was_withdrawn = true;
+    }
+
     /// Changes one of the exceptions.
     pub fn edit_exceptions(&mut self, dice: &mut SeededRng, now: Wall) {
         let [a, t] = [AGENTS, TARGETS].map(|count| dice.below(count as u64) as usize);
@@ -227,7 +244,7 @@ impl Operator {
 
     /// Returns whether target `t` depends on another target.
     pub fn depends(&self, t: usize) -> bool {
-        self.targets[t].depends
+        self.targets[t].depends && !self.has_left(0)
     }
 
     pub fn is_paused(&self, t: usize) -> bool {
@@ -296,7 +313,7 @@ impl Operator {
             let was = entry.was.filter(|_| t % 2 == 1).map(|was| name_of(t, was));
             let was = was.map_or(String::new(), |was| format!(r#","was":"{was}""#));
             let depends =
-                if entry.depends { format!("\"{}\"", self.name(0)) } else { String::new() };
+                if self.depends(t) { format!("\"{}\"", self.name(0)) } else { String::new() };
             let agents = (0..AGENTS - self.exceptions.unassigned_agents[t])
                 .map(|a| format!("\"agent-{a}\""));
             let agents = agents.collect::<Vec<String>>().join(",");
