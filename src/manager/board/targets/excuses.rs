@@ -14,9 +14,9 @@ use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::lost_target::failed_since;
 use crate::manager::gate::target::{Excuse, LatestResults};
 use crate::manager::gate::{Hold, Rule, delays};
-use crate::model::Wall;
 use crate::model::alert::{Condition, TimedCondition};
 use crate::model::maintenance::Span;
+use crate::model::{Wall, millis};
 
 /// A reboot takes at least this long, so it can only fall between two probes at a longer interval.
 const REBOOT_MIN: Duration = Duration::from_secs(60);
@@ -135,7 +135,13 @@ impl AnswerWait {
             return (self.until, Rule::Uncertain);
         };
         // Rows only keep their latest success, which may be later than the first.
-        let estimate = answered_at.min(self.from.after(self.interval)).min(self.until);
+        let mut estimate = answered_at.min(self.from.after(self.interval)).min(self.until);
+        if self.interval > REBOOT_MIN {
+            // That error would excuse minutes of a backlog, so go back by whole intervals.
+            let phase_ms =
+                millis(answered_at.since(self.from)) % millis(dependency.target.interval);
+            estimate = estimate.min(self.from.after(Duration::from_millis(phase_ms)));
+        }
         let answered_at = back_at.filter(|at| *at >= self.from).unwrap_or(estimate);
         let unseen_return = (self.interval > REBOOT_MIN).then_some(answered_at);
         match back_at.max(unseen_return) {

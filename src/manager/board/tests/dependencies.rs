@@ -348,7 +348,10 @@ fn a_target_has_its_two_minutes_while_a_backlog_hides_the_outage_of_its_dependen
                 rack.backlog_until = 1_000;
                 rack.stop_until(730);
                 assert_eq!(rack.finish(), expected, "at {interval_s} s from {stopped_at}");
-                assert!(rack.texts().iter().any(|text| text.starts_with("vm ")));
+                assert!(
+                    rack.texts().iter().any(|text| text.starts_with("vm ")),
+                    "at {interval_s} s"
+                );
             }
         }
     }
