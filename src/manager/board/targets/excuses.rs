@@ -204,6 +204,16 @@ impl TargetEvidence<'_> {
         down.filter_map(|row| rows.timelines().grace_end(row)).max()
     }
 
+    /// Returns whether an agent's failure counts only because its grace has ended by the clock. Its next results
+    /// may excuse it again, together with any outage that its vote alone has caused.
+    pub(super) fn may_yet_be_excused(&self, target: TargetNo) -> bool {
+        let rows = self.rows;
+        rows.of_target(target).any(|row| {
+            rows.timeline(row).state() == State::Down
+                && rows.timelines().grace_end(row) > rows[row].last_failure_at
+        })
+    }
+
     /// Returns whether a finished `outage` began just before that of a dependency, and ended with it. A server
     /// that shuts down stops its services first, and the next probe shows that it is gone too.
     pub(super) fn has_stopped_first(&self, target: TargetNo, outage: Span) -> bool {

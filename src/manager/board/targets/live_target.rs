@@ -602,7 +602,9 @@ impl LiveTarget {
         // unknown, because it may have begun earlier.
         let has_beginning = timeline.changes[0].0 < outage.from;
         let down_since = self.announced.since(Condition::Down);
-        (has_beginning && !round.evidence.has_backlog(target, round.now))
+        (has_beginning
+            && !round.evidence.has_backlog(target, round.now)
+            && !round.evidence.may_yet_be_excused(target))
             || down_since.is_some_and(|announced| announced < outage.until)
             || is_revealed(self.before_edit.as_deref(), *outage)
     }
