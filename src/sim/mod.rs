@@ -45,6 +45,7 @@ mod fleet_edits;
 pub mod fuzz;
 mod host;
 mod operator;
+pub mod ping_limit;
 mod poor_line;
 pub mod promise;
 mod rehearsal;

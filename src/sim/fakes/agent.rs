@@ -13,7 +13,9 @@ use crate::base::error::Result;
 use crate::base::sort::CompactSort;
 use crate::line::path::Contact;
 use crate::link::protocol::{EpochRange, Hello, Status};
-use crate::model::{Epoch, Failure, FailureKind, Mono, Name, Phases, Sample, Target, micros};
+use crate::model::{
+    CheckKind, Epoch, Failure, FailureKind, Mono, Name, Phases, Sample, Target, micros,
+};
 use crate::net::resolve::Resolver;
 use crate::probe::heartbeat::CheckIn;
 use crate::probe::hop::{HopPing, HopReply};
@@ -37,7 +39,7 @@ pub struct SimAgent {
     pings: Vec<(Mono, HopPing, HopReply)>,
     /// Whether the host lacks the resources to run any probe.
     pub is_exhausted: bool,
-    /// Whether a successful result has a connect time, from which the line is measured.
+    /// Whether a successful result has a connect or round-trip time, from which the line is measured.
     pub times_connects: bool,
     /// How long the replies of routers take.
     pub router_takes: Duration,
@@ -195,7 +197,11 @@ impl SimAgent {
                 self.agent.prober.skip_for_lack_of_resources(&job);
                 continue;
             }
-            let ((takes, why), connect) = probe(&job.target);
+            let mut target = Arc::clone(&job.target);
+            if job.retries != target.retries {
+                Arc::make_mut(&mut Arc::make_mut(&mut target).settings).retries = job.retries;
+            }
+            let ((takes, why), connect) = probe(&target);
             if job.target.kind.is_heartbeat() {
                 self.unrecorded.push(self.agent.prober.poll_heartbeat(&job));
                 recorded.extend(self.take_recorded());
@@ -203,7 +209,13 @@ impl SimAgent {
             }
             let late = job.started.since(job.due);
             let mut sample = sample(&job.target.name, takes, why, late);
-            sample.phases.connect = connect.map(micros);
+            if self.times_connects && target.kind == CheckKind::Ping {
+                // A request is repeated after each second without a reply.
+                sample.tries = 1 + job.retries.min(takes.as_secs() as u32);
+                sample.phases.first_byte = connect.map(|took| took.subsec_micros().into());
+            } else {
+                sample.phases.connect = connect.map(micros);
+            }
             if job.target.address.literal().is_none() && !sample.is_unknown() {
                 sample.addr = Some(Box::new(resolve(&job.target)));
             }

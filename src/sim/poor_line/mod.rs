@@ -2,6 +2,7 @@
 
 mod days;
 mod episodes;
+mod limited;
 mod recording;
 mod site;
 mod unsteady;

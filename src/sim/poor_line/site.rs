@@ -1,5 +1,6 @@
 //! Runs a real agent and a real manager, with default settings, on a line whose quality a test dictates.
 
+use std::cell::RefCell;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -9,10 +10,11 @@ use crate::manager::evaluate::site::DegradedPeriod;
 use crate::manager::history::report::Report;
 use crate::manager::simulated::{SimLink, SimManager};
 use crate::model::alert::AlertEvent;
-use crate::model::{FailureKind, Mono, Wall};
+use crate::model::{CheckKind, FailureKind, Mono, Target, Wall};
 use crate::probe::hop::{HopPing, HopReply};
 use crate::sim::fleet::fleet_path;
 use crate::sim::host::{BEGINS_MS, Host};
+use crate::sim::ping_limit::PingLimit;
 use crate::sys::clock::{self, simulated as time};
 use crate::sys::files;
 
@@ -43,6 +45,9 @@ pub struct Site {
     turn_at: Mono,
     exchanged_at: Mono,
     is_on_backup: bool,
+    pub ping_limit: Option<PingLimit>,
+    /// The public hosts that have stopped answering pings.
+    pub dead: Vec<IpAddr>,
     pub told: Vec<Told>,
     /// The number of pings across the line.
     pub pings: u64,
@@ -71,6 +76,8 @@ impl Site {
             turn_at: Mono(S),
             exchanged_at: Mono(S),
             is_on_backup: false,
+            ping_limit: None,
+            dead: Vec::new(),
             told: Vec::new(),
             pings: 0,
         };
@@ -147,13 +154,23 @@ impl Site {
         if let Some(ms) = line(second) {
             agent.router_takes = Duration::from_millis(ms.min(5000));
         }
+        let limit = RefCell::new(self.ping_limit.as_mut());
+        let forwards = |sent| limit.borrow_mut().as_mut().is_none_or(|limit| limit.forwards(sent));
         agent.step_with_pings(
-            |target| match target.name.as_str() {
-                "till" => (Duration::from_millis(1), None),
+            |target| match target.address.literal().map(|addr| addr.ip()) {
+                Some(IpAddr::V4(ip)) if ip.is_private() => (Duration::from_millis(1), None),
+                Some(ip) if target.kind == CheckKind::Ping => {
+                    echo(line, target, &|sent| forwards(sent) && !self.dead.contains(&ip))
+                }
                 _ => connect(line, second, target.timeout),
             },
             |ping| {
-                self.pings += u64::from(ping.ttl > 1 && ping.destination != IpAddr::from(GATEWAY));
+                let crosses = ping.ttl > 1 && ping.destination != IpAddr::from(GATEWAY);
+                self.pings += u64::from(crosses);
+                let is_dropped = crosses && ping.port().is_none() && !forwards(clock::mono());
+                if is_dropped || (ping.ttl > 2 && self.dead.contains(&ping.destination)) {
+                    return HopReply::Lost;
+                }
                 reply(line, second, ping, router)
             },
         );
@@ -225,6 +242,18 @@ fn connect(line: Line<'_>, second: u64, timeout: Duration) -> Finding {
         Some(took) => (took, None),
         None => (timeout, Some(FailureKind::Timeout)),
     }
+}
+
+/// Returns the outcome of a ping target's probe, which is retried once a second. `arrives` tells whether a
+/// request that is sent at some time would reach the target on a clean line.
+fn echo(line: Line<'_>, target: &Target, arrives: &dyn Fn(Mono) -> bool) -> Finding {
+    for wait in (0..=target.retries.into()).map(Duration::from_secs) {
+        let sent = clock::mono().after(wait);
+        if let (true, Some(ms)) = (arrives(sent), line(sent.0 / S)) {
+            return (wait + Duration::from_millis(ms), None);
+        }
+    }
+    (target.timeout, Some(FailureKind::Timeout))
 }
 
 fn reply(line: Line<'_>, second: u64, ping: &HopPing, router: IpAddr) -> HopReply {

@@ -13,6 +13,7 @@ use super::*;
 use crate::base::json::{self, Field};
 use crate::model::line::{LineQuality, LossPlace, LossThreshold};
 use crate::model::symptom::SymptomSettings;
+use crate::sim::ping_limit::PingLimit;
 use crate::sim::scaled;
 use crate::sys::clock::simulated::SeededRng;
 
@@ -27,7 +28,7 @@ const GROUP_WAIT_S: u64 = 30;
 /// The bytes of an IPv4 ping and a router's reply, which quotes it.
 const PING_BYTES: u64 = 44 + 72;
 /// The number of pings in a row that a firewall lets through beyond its limit.
-const PING_BURST: u64 = 5;
+const PING_BURST: u32 = 5;
 const DEFAULTS: SymptomSettings = SymptomSettings {
     has_defaults: true,
     has_loss_limit: false,
@@ -155,7 +156,7 @@ struct Line {
     threshold: LossThreshold,
     symptoms: SymptomSettings,
     /// The number of pings a second that the site's firewall lets out.
-    ping_limit: Option<u64>,
+    ping_limit: Option<u32>,
     /// When the agent is stopped, in order.
     stops: Vec<Range<u64>>,
     /// Whether its host reboots then.
@@ -200,8 +201,7 @@ enum Event {
 struct Run<'l> {
     line: &'l Line,
     trouble: Option<Trouble<'l>>,
-    /// Each ping that the firewall lets out moves this time ahead.
-    pings_paid_until: Mono,
+    firewall: Option<PingLimit>,
     rng: SeededRng,
     monitor: PathMonitor<(Observation, Mono)>,
     events: Vec<(Mono, Event)>,
@@ -271,7 +271,7 @@ impl Line {
         let mut run = Run {
             line: self,
             trouble,
-            pings_paid_until: Mono(0),
+            firewall: self.ping_limit.map(|per_second| PingLimit::new(per_second, PING_BURST)),
             rng: SeededRng::new(seed),
             monitor: PathMonitor::default(),
             events: Vec::new(),
@@ -331,13 +331,7 @@ impl Run<'_> {
 
     /// Returns whether the firewall drops a ping.
     fn limits_ping(&mut self, now: Mono) -> bool {
-        let Some(per_second) = self.line.ping_limit else { return false };
-        let paid_until = self.pings_paid_until.max(now).after(ms(1000 / per_second));
-        let is_dropped = paid_until.since(now) > ms(PING_BURST * 1000 / per_second);
-        if !is_dropped {
-            self.pings_paid_until = paid_until;
-        }
-        is_dropped
+        self.firewall.as_mut().is_some_and(|firewall| !firewall.forwards(now))
     }
 
     /// Returns the outcome of `ping`, and how long that takes.

@@ -1,0 +1,142 @@
+//! Tests sites with ping targets, behind a router that limits pings and behind one that doesn't.
+
+use super::*;
+use crate::model::alert::Subject;
+use crate::sim::ping_limit::PingLimit;
+use crate::sim::{sample, scaled};
+
+/// The bursts that routers allow beyond one ping a second, starting with the default of nftables.
+const BURSTS: [u32; 5] = [5, 10, 25, 50, 200];
+
+/// Ping targets on the internet and in the LAN.
+#[derive(Debug, Clone, Copy)]
+struct Beacons {
+    public: u8,
+    local: u8,
+    interval: &'static str,
+}
+
+/// With the pings of the ISP's router, these cross the line 0.7 times a second.
+const SIX: Beacons = Beacons { public: 6, local: 0, interval: "10s" };
+const SITES: [Beacons; 5] = [
+    SIX,
+    Beacons { local: 12, ..SIX },
+    Beacons { public: 3, ..SIX },
+    Beacons { public: 1, ..SIX },
+    Beacons { interval: "5m", ..SIX },
+];
+
+fn address(number: u8) -> [u8; 4] {
+    [192, 10 + number, 2, 10]
+}
+
+/// Runs `test` for several seeds, and returns what it has found wrong. The line has been clean for ten
+/// minutes by then.
+fn find_faults(
+    beacons: Beacons,
+    burst: Option<u32>,
+    test: impl Fn(&mut Site, u64) -> Option<String>,
+) -> Vec<String> {
+    let mut faults = Vec::new();
+    for seed in 0..scaled(6, 60) {
+        let _time = time::start(1);
+        let _disk = disk::start();
+        let mut site = Site::new(0, "", "");
+        site.ping_limit = burst.map(|burst| PingLimit::new(1, burst));
+        let public = (0..beacons.public).map(address);
+        let local = (0..beacons.local).map(|number| [192, 168, 1, 20 + number]);
+        let mut targets = String::from(r#""targets":["#);
+        for (number, ip) in public.chain(local).map(std::net::IpAddr::from).enumerate() {
+            // The name decides when a target is probed.
+            targets += &format!(
+                r#"{{"name":"b{number}-{seed}","address":"ping://{ip}","interval":"{}"}},"#,
+                beacons.interval
+            );
+        }
+        site.edit(r#""targets":["#, &targets);
+        site.run(10 * MINUTE + seed, &clean);
+        let fault = test(&mut site, seed);
+        faults.extend(fault.map(|it| format!("{beacons:?}, burst {burst:?}, seed {seed}: {it}")));
+    }
+    faults
+}
+
+/// Returns the seconds until the first message while the site runs on `line`, up to `seconds_max`.
+fn time_to_message(site: &mut Site, line: Line<'_>, seconds_max: u64) -> u64 {
+    let mut seconds = 0;
+    while site.told.is_empty() && seconds < seconds_max {
+        site.run(1, line);
+        seconds += 1;
+    }
+    seconds
+}
+
+#[test]
+fn a_short_drop_behind_a_limit_alarms_nobody() {
+    let mut faults = Vec::new();
+    for beacons in sample(SITES) {
+        for burst in sample(BURSTS) {
+            faults.extend(find_faults(beacons, Some(burst), |site, seed| {
+                site.run(4 + 3 * (seed % 3), &|_| None);
+                site.run(20 * MINUTE, &clean);
+                let is_quiet = site.told.is_empty() && site.degraded_periods().is_empty();
+                (!is_quiet).then(|| format!("{:?}", site.texts("phone")))
+            }));
+        }
+    }
+    assert!(faults.is_empty(), "{faults:#?}");
+}
+
+#[test]
+fn dead_targets_behind_a_limit_are_announced_in_time_and_nothing_else_is() {
+    let mut faults = Vec::new();
+    for dead in sample([1, 3]) {
+        for burst in sample(BURSTS) {
+            faults.extend(find_faults(SIX, Some(burst), |site, seed| {
+                if seed % 2 == 1 {
+                    site.run(4, &|_| None);
+                    site.run(3 * MINUTE, &clean);
+                }
+                let numbers = (0..dead).map(|number| ((seed + number) % 6) as u8);
+                site.dead = numbers.map(|number| address(number).into()).collect();
+                let seconds = time_to_message(site, &clean, 300);
+                site.run(20 * MINUTE, &clean);
+                let mut told = site.told.iter().filter(|told| told.receiver == "phone");
+                let is_right = seconds <= 90
+                    && told.clone().count() as u64 == dead
+                    && told.all(|told| matches!(told.event.subject, Subject::Target(_)));
+                (!is_right).then(|| format!("after {seconds} s: {:?}", site.texts("phone")))
+            }));
+        }
+    }
+    assert!(faults.is_empty(), "{faults:#?}");
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn cuts_and_loss_are_announced_with_and_without_a_limit() {
+    let mut faults = Vec::new();
+    for beacons in [SITES[0], SITES[2], SITES[4]] {
+        for (burst, percent, within_s) in [
+            (None, 100, 120),
+            (None, 60, 300),
+            (None, 30, 300),
+            (None, 15, 900),
+            (Some(5), 100, 120),
+            (Some(5), 30, 900),
+            (Some(50), 30, 900),
+        ] {
+            faults.extend(find_faults(beacons, burst, |site, seed| {
+                let rng = std::cell::RefCell::new(SeededRng::new(seed));
+                let line = |_| (rng.borrow_mut().below(100) >= percent).then_some(20);
+                let seconds = time_to_message(site, &line, 2 * within_s);
+                eprintln!("{beacons:?}, burst {burst:?}, {percent} % loss: {seconds} s");
+                let is_target =
+                    |told: &site::Told| matches!(told.event.subject, Subject::Target(_));
+                let is_right = seconds <= within_s && !site.told.iter().any(is_target);
+                (!is_right).then(|| format!("{percent} %, {seconds} s: {:?}", site.texts("phone")))
+            }));
+        }
+    }
+    assert!(faults.is_empty(), "{faults:#?}");
+}
