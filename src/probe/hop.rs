@@ -27,6 +27,8 @@ pub enum Purpose {
     ExtraOuter,
     /// A ping of a host or the gateway that looks for symptoms. It is no evidence about any failure.
     Sample,
+    /// One of many simultaneous pings of a host, which show whether a router limits pings.
+    Burst,
     /// A ping of an address that its target has fallen back from.
     Abandoned,
     /// A connection to a manager at this port, which is closed at once.

@@ -16,8 +16,8 @@ use crate::base::units::{AddressScope, Family};
 use crate::model::line::LineEvidence;
 use crate::model::record::{Body, ClockDetail, Record};
 use crate::model::{
-    FailureDetail, FailureKind, INTERVAL_MAX, Mono, PathFault, PathState, Router, Sample,
-    TEXT_LEN_MAX, Target, Wall, Want,
+    CheckKind, FailureDetail, FailureKind, INTERVAL_MAX, Mono, PathFault, PathState, Router,
+    Sample, TEXT_LEN_MAX, Target, Wall, Want,
 };
 
 use crate::line::path::{
@@ -117,6 +117,9 @@ impl Prober {
         let started = self.path_clock.path_time(job.started);
         let observation = Observation { is_dual_stack, ..observe(job, &sample, started) };
         pool.path.record_result(observation, (job.clone(), sample), self.path_clock.path_time(now));
+        if let Some(allowed_at) = pool.path.ping_allowed_at(job.slot) {
+            pool.schedule.apply_ping_budget(job.slot, self.path_clock.process_time(allowed_at));
+        }
         self.carry_out_actions(pool, now);
     }
 
@@ -286,6 +289,7 @@ fn observe(job: &Job, sample: &Sample, started: Mono) -> Observation {
         matches!(failure.why, FailureKind::Refused | FailureKind::Reset | FailureKind::Closed)
     });
     let is_wrong_page = is_web_port(port) && !sample.ok();
+    let is_ping = matches!(target.kind, CheckKind::Ping);
     Observation {
         target: job.slot,
         ip: addr.map(|addr| addr.ip()),
@@ -298,6 +302,8 @@ fn observe(job: &Job, sample: &Sample, started: Mono) -> Observation {
         is_rejected: response == Response::Answered && (is_refusal || is_wrong_page),
         first_packet: first_packet(target, sample),
         slow_ip: sample.slow_addr.as_ref().map(|addr| addr.ip()),
+        pings: if is_ping { sample.tries } else { 0 },
+        ping_rate: if is_ping { target.interval.as_secs_f32().recip() } else { 0.0 },
         started,
     }
 }

@@ -257,6 +257,12 @@ impl<T> PathMonitor<T> {
         routers.gateway.router.zip(routers.destination).filter(|_| is_failing)
     }
 
+    /// Returns when the budget for pings allows the next recheck of `target`, if it applies to that.
+    pub fn ping_allowed_at(&self, target: usize) -> Option<Mono> {
+        let free_at = self.meter.budget().recheck_at()?;
+        (self.evidence.peers().target(target)?.ping_rate > 0.0).then_some(free_at)
+    }
+
     /// Returns the probe results that are held back until their cause is known.
     pub fn held(&self) -> impl Iterator<Item = &T> {
         self.held.results()
@@ -288,6 +294,9 @@ impl<T> PathMonitor<T> {
         self.follow_update(update, now);
         if let Some(address) = address.filter(Address::is_remote) {
             self.addresses.start(now);
+            if probe.pings > 0 && address.is_public() {
+                self.meter.budget_mut().charge(probe.pings, now);
+            }
             if self.is_measuring() {
                 samples::add_probe(
                     &mut self.meter,
@@ -337,7 +346,7 @@ impl<T> PathMonitor<T> {
                     self.record_exchange(ping.destination, contact, ping.sent, now);
                 }
             }
-            Purpose::Sample => {
+            Purpose::Sample | Purpose::Burst => {
                 // A sample must not even change when failures are judged.
                 self.meter.record_ping(ping, reply, now);
                 return;
@@ -472,7 +481,7 @@ impl<T> PathMonitor<T> {
     fn next_ping_at(&self) -> Option<Mono> {
         let times = [
             self.evidence.next_router_ping_at(),
-            self.tracer.next_at(),
+            self.tracer.next_at().map(|due| due.max(self.trace_allowed_at())),
             self.checks.next_ping_at(&self.state, &self.evidence, &self.meter),
             self.next_meter_ping_at(),
             self.meter.sample_at().filter(|_| self.is_measuring()),
@@ -488,14 +497,35 @@ impl<T> PathMonitor<T> {
         }
         self.refresh_hosts();
         let mut pings = self.evidence.take_router_pings(now);
-        pings.extend(self.tracer.take_ping(now));
+        if now >= self.trace_allowed_at() {
+            pings.extend(self.tracer.take_ping(now));
+        }
         pings.extend(self.checks.take_connection(&self.state, &self.evidence, &self.meter, now));
         pings.extend(self.checks.take_abandoned_ping(&self.state, &self.evidence, now));
         pings.extend(self.take_meter_pings(now));
         if self.is_measuring() {
             pings.extend(self.meter.take_samples(now));
         }
+        self.charge(&pings, now);
         pings
+    }
+
+    fn trace_allowed_at(&self) -> Mono {
+        self.meter.budget().free_at().unwrap_or_default()
+    }
+
+    /// Charges the budget for those of the `pings` that cross the line, and updates its size.
+    fn charge(&mut self, pings: &[HopPing], now: Mono) {
+        let budget = self.meter.budget_mut();
+        budget.regular_rate = self.evidence.main_routers().period.as_secs_f32().recip();
+        for target in self.evidence.peers().targets.iter().flatten() {
+            budget.regular_rate += target.ping_rate;
+        }
+        for ping in pings.iter().filter(|ping| ping.port().is_none() && ping.ttl > 1) {
+            if self.evidence.surroundings().classify(ping.destination).is_public() {
+                budget.charge(1, now);
+            }
+        }
     }
 
     /// Stops pinging the hosts that are no longer targets or managers.

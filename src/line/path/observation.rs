@@ -29,6 +29,10 @@ pub struct Observation {
     pub first_packet: Option<FirstPacket>,
     /// An address that was tried before `ip`, and did not respond in time.
     pub slow_ip: Option<IpAddr>,
+    /// For a ping target, the number of requests that were sent, and its regular probes per second. Both
+    /// are zero for any other.
+    pub pings: u32,
+    pub ping_rate: f32,
     pub started: Mono,
 }
 

@@ -41,6 +41,8 @@ pub(super) struct TargetPeer {
     /// The number of consecutive unanswered probes that were blamed on the target rather than on
     /// the agent's own network.
     pub counted: u32,
+    /// The regular pings per second that cross the line. Only the address shows that, not the name.
+    pub ping_rate: f32,
 }
 
 impl TargetPeer {
@@ -69,6 +71,8 @@ impl TargetPeer {
         if !is_answered || !self.is_repeated_by(probe) {
             self.address = Some(surroundings.classify(ip));
         }
+        let is_public = self.address.is_some_and(|address| address.is_public());
+        self.ping_rate = if is_public { probe.ping_rate } else { 0.0 };
         if is_answered {
             self.counted = 0;
         } else {

@@ -225,7 +225,7 @@ pub(super) struct ReferencePoints {
     gateway_echoed_at: Option<IpAddr>,
     gateway_trial_at: Mono,
     gateway_trial_delay: Duration,
-    period: Duration,
+    pub period: Duration,
     expected: Expectations,
     /// Whether this host is the site's router.
     is_router: bool,

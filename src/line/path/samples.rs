@@ -21,9 +21,6 @@ pub(super) fn add_probe(
     }
     if probe.response == Response::Unanswered {
         meter.record_response(address.ip, false, probe.started);
-        if probe.is_datagram {
-            meter.record_failed_datagram(address.ip, probe.started, now);
-        }
     }
     if let Some(slow) = probe.slow_ip {
         meter.record_probe(slow.to_canonical(), probe.target, FirstPacket::Lost, probe.started);
@@ -31,9 +28,6 @@ pub(super) fn add_probe(
     let Some(packet) = probe.first_packet else { return };
     if surroundings.is_outside_lan(address) {
         meter.record_probe(address.ip, probe.target, packet, probe.started);
-        if probe.is_success() && !probe.is_datagram && !matches!(packet, FirstPacket::Answered(_)) {
-            meter.record_retransmission(address.ip, probe.started);
-        }
     } else if probe.response == Response::Answered {
         meter.record_device_probe(packet, probe.started);
     }

@@ -69,7 +69,7 @@ pub(super) fn loss(
     LineQuality {
         sent: count.sent,
         lost: count.lost,
-        unconfirmed: !is_proven && (!is_confirmed || watch.limit.is_undecided()),
+        unconfirmed: !is_proven && !is_confirmed,
         degraded_per_mille: heavy.map(|it| it.sighting.amount / 1000).filter(|amount| *amount > 0),
         place: heavy.map(|it| it.condition.place).unwrap_or_default(),
         recovering: watch.is_recovering(now),

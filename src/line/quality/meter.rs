@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::figures;
 use super::heavy_loss::RECOVERY;
 use super::hosts::{Hosts, PROBE_SPACING};
-use super::ping_limit::PAUSE;
+use super::ping_budget::PingBudget;
 use super::sampler::{FAST_PACE, Sampler};
 use super::samples::{Fate, GATEWAY, HOSTS, ROUTER, SETTLED_AFTER, Sample, Source};
 use super::symptoms::{Degradation, Episode, SymptomWatch};
@@ -30,8 +30,6 @@ const FIRST_PERIOD: Duration = Duration::from_secs(15);
 const CALM_PERIOD_MAX: Duration = Duration::from_secs(300);
 /// If a ping's timeout is noticed this late, the agent was too busy to see a reply.
 const OVERLOADED_AFTER: Duration = Duration::from_millis(1500);
-/// A host that has been silent for longer has had its failure confirmed.
-const NEW_FAILURE_WITHIN: Duration = Duration::from_secs(30);
 /// The time between connections that measure a degraded line.
 const DEGRADED_CONNECTION_PACE: Duration = Duration::from_secs(20);
 /// How far a handshake may be from a whole number of retransmission timeouts, beyond the round-trip
@@ -287,23 +285,6 @@ impl LineMeter {
         }
     }
 
-    /// Records that a ping or DNS target at `ip` has failed. If the line works, and the host did until just now,
-    /// the extra pings may have used up a firewall's allowance, so they make way for the next attempt.
-    pub fn record_failed_datagram(&mut self, ip: IpAddr, sent: Mono, now: Mono) {
-        let host = self.hosts.point_of(ip).and_then(|point| self.hosts.get(point));
-        let is_new = host.is_some_and(|host| now.since(host.seen_at) < NEW_FAILURE_WITHIN);
-        if is_new && self.symptoms.prompt_at > sent {
-            self.sampler.paused_until = now.after(PAUSE);
-        }
-    }
-
-    /// Records that a connection to the host at `ip` has succeeded, but not with its first packet.
-    pub fn record_retransmission(&mut self, ip: IpAddr, sent: Mono) {
-        if self.hosts.point_of(ip).is_some_and(|point| !self.symptoms.outliers[point]) {
-            self.symptoms.limit.handshake_lost_at = sent;
-        }
-    }
-
     /// Measures a probe that a device in the LAN has answered, in place of the gateway.
     pub fn record_device_probe(&mut self, packet: FirstPacket, sent: Mono) {
         if !self.has_gateway(sent) && sent.since(self.device_probed_at) >= PROBE_SPACING {
@@ -329,11 +310,21 @@ impl LineMeter {
 
     /// Measures a ping of a host or a router, whose outcome became known at `now`.
     pub fn record_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
-        let Some(point) = self.point_of(ping) else { return };
         let HopPing { destination, sent, purpose, .. } = *ping;
+        let is_echo = matches!(reply, HopReply::Echo(_));
+        if purpose == Purpose::Burst {
+            self.sampler.charge(destination, &self.symptoms, now);
+            if let Some(since) = self.symptoms.budget.record_burst(is_echo, sent, now) {
+                self.symptoms.discard(since, now);
+            }
+        }
+        let Some(point) = self.point_of(ping) else { return };
         let is_optional = matches!(purpose, Purpose::Sample | Purpose::ExtraOuter);
         if point != GATEWAY && (is_optional || purpose == Purpose::ExtraEcho) {
             self.sampler.charge(destination, &self.symptoms, now);
+            if is_echo {
+                self.symptoms.budget.record_answer(destination);
+            }
         }
         let elapsed = now.since(sent);
         if reply == HopReply::Lost && elapsed > ping.timeout + OVERLOADED_AFTER {
@@ -365,7 +356,7 @@ impl LineMeter {
             (GATEWAY | ROUTER, Fate::Lost) => {}
             (GATEWAY, _) => {
                 self.gateway_replied_at = Some(sent);
-                self.sampler.gateway = matches!(reply, HopReply::Echo(_)).then_some(destination);
+                self.sampler.gateway = is_echo.then_some(destination);
             }
             (ROUTER, _) => self.sampler.router_ping = Some(*ping),
             _ => self.record_response(destination, fate != Fate::Lost, sent),
@@ -433,6 +424,14 @@ impl LineMeter {
         self.hosts.forgive_missed_echoes();
     }
 
+    pub fn budget(&self) -> &PingBudget {
+        &self.symptoms.budget
+    }
+
+    pub fn budget_mut(&mut self) -> &mut PingBudget {
+        &mut self.symptoms.budget
+    }
+
     /// Requests one round of pings now, whose replies would show that the line works.
     pub fn request_round(&mut self) {
         self.sampler.wants_round = true;
@@ -450,12 +449,16 @@ impl LineMeter {
 
     /// Returns when [`LineMeter::take_samples`] has something to send.
     pub fn sample_at(&self) -> Option<Mono> {
+        if self.budget().burst_to.is_some() {
+            return Some(Mono(0));
+        }
         self.sampler.next_sample(&self.hosts, &self.symptoms).map(|(at, _)| at)
     }
 
-    /// Returns the pings that look for symptoms, if any are due.
+    /// Returns the pings that look for symptoms or for a limit, if any are due.
     pub fn take_samples(&mut self, now: Mono) -> Vec<HopPing> {
-        self.sampler.take_samples(&mut self.hosts, &self.symptoms, now)
+        let burst = self.budget_mut().take_burst(now);
+        burst.unwrap_or_else(|| self.sampler.take_samples(&mut self.hosts, &self.symptoms, now))
     }
 
     /// Returns when the current period ends. Around any trouble, no period is longer than a minute.

@@ -5,7 +5,7 @@
 //!
 //! Every packet becomes one of the [`samples`]. A [`window`] selects those that describe the line, the
 //! detectors find [`symptoms`] in it, and one rule [places](sighting) them. Of these, only [`heavy_loss`] can explain
-//! a target's failed probes. The [`sampler`] decides which pings that takes.
+//! a target's failed probes. The [`sampler`] decides which pings that takes, within the [budget](ping_budget).
 
 mod count;
 mod drop_outs;
@@ -16,7 +16,7 @@ mod hosts;
 mod latency;
 mod meter;
 mod mild_loss;
-mod ping_limit;
+mod ping_budget;
 mod sampler;
 mod samples;
 mod sighting;

@@ -15,7 +15,7 @@ use crate::probe::hop::{HopPing, Purpose};
 
 /// The time between samples, and between rounds while heavy loss is likely.
 pub(super) const FAST_PACE: Duration = Duration::from_secs(1);
-/// The time between samples once loss or drop-outs have been found, or if a firewall limits pings.
+/// The time between samples once loss or drop-outs have been found.
 const RELAXED_PACE: Duration = Duration::from_millis(2200);
 /// The time between rounds while heavy loss is proven or merely suspected, and the longest between samples.
 const SLOW_PACE: Duration = Duration::from_secs(5);
@@ -41,8 +41,6 @@ pub(super) struct Sampler {
     /// Each extra ping moves this time ahead by its share of the budget.
     paid_until: Mono,
     pub last_round: Mono,
-    /// Until this time, only regular and requested pings are sent.
-    pub paused_until: Mono,
     /// When a host was last measured by a probe or a regular ping.
     pub measured_at: Mono,
     /// Whether one round was requested to test the line.
@@ -70,8 +68,7 @@ impl Sampler {
     /// Returns the time between rounds, while heavy loss is suspected or proven.
     pub fn round_pace(&self, watch: &SymptomWatch) -> Option<Duration> {
         let is_fast = watch.suspicion.is_some_and(|suspicion| suspicion.is_likely)
-            && watch.limit.slow_from().is_none()
-            && !watch.limit.is_undecided()
+            && watch.budget.free_at().is_none()
             && self.paid_until.since(self.last_round) < CREDIT + RESERVE;
         if is_fast {
             return Some(FAST_PACE);
@@ -83,10 +80,10 @@ impl Sampler {
     pub fn round_at(&self, watch: &SymptomWatch) -> Mono {
         match self.round_pace(watch) {
             _ if self.wants_round => self.last_round.after(FAST_PACE),
-            Some(pace) if !watch.limit.is_on_trial() => {
-                self.last_round.after(pace).max(self.paused_until)
+            Some(pace) => {
+                self.last_round.after(pace).max(watch.budget.free_at().unwrap_or_default())
             }
-            _ => self.measured_at.after(IDLE_PACE),
+            None => self.measured_at.after(IDLE_PACE),
         }
     }
 
@@ -126,15 +123,11 @@ impl Sampler {
         let last = hosts.last_pinged_at();
         let may_be_gap = watch.episodes[Symptom::DropOuts].is_some()
             && (watch.answered_at..last).contains(&watch.prompt_at);
-        let paced = match watch.limit.slow_from() {
-            Some(from) => {
-                from.max(last.max(watch.sent_at).after(RELAXED_PACE).min(last.after(SLOW_PACE)))
-            }
-            None if watch.has_sampled_symptom() && !may_be_gap => last.after(RELAXED_PACE),
-            None => last.after(FAST_PACE),
-        };
+        let pace =
+            if watch.has_sampled_symptom() && !may_be_gap { RELAXED_PACE } else { FAST_PACE };
         let affordable_at = self.paid_until.before(CREDIT).min(last.after(SLOW_PACE));
-        let earliest = paced.max(affordable_at).max(self.paused_until);
+        let earliest =
+            last.after(pace).max(affordable_at).max(watch.budget.free_at().unwrap_or_default());
         let due = hosts.iter().filter_map(|(point, host)| {
             Some((sample_due(point, host, watch, earliest)?, host.pinged_at, point))
         });

@@ -11,7 +11,7 @@ use super::heavy_loss::{CONFIRMING_SENT_MIN, HeavyLoss, RECOVERY, Suspicion};
 use super::hosts::Hosts;
 use super::latency::LatencyWatch;
 use super::mild_loss;
-use super::ping_limit::PingLimit;
+use super::ping_budget::PingBudget;
 use super::samples::{
     Fate, GATEWAY, HOSTS, KEPT_FOR, SETTLED_AFTER, Sample, SampleLog, count_loss, of_point,
     sent_from,
@@ -102,16 +102,17 @@ pub(super) struct SymptomWatch {
 
     pub log: SampleLog,
     pub latency: LatencyWatch,
-    pub limit: PingLimit,
+    pub budget: PingBudget,
     pub suspicion: Option<Suspicion>,
     pub outliers: Outliers,
     /// See [`Window::spares_pings`].
     pub spares_pings: bool,
     /// Each host's losses in the last two minutes.
     pub recent_losses: [u64; GATEWAY],
+    /// Whether the latest packet of each point was lost.
+    is_losing: [bool; GATEWAY],
 
-    /// When the latest packet crossed the line, and the latest one that was missed.
-    pub sent_at: Mono,
+    /// When the latest packet was sent that was missed.
     missed_at: Option<Mono>,
     /// When the latest packet was sent that a host answered, and that it did in time.
     pub answered_at: Mono,
@@ -120,6 +121,8 @@ pub(super) struct SymptomWatch {
     cut_until: Mono,
     recovered_at: Mono,
     sampled_until: Mono,
+    /// Earlier samples are ignored, because of an outage or a limit on pings.
+    ignored_until: Mono,
 }
 
 impl SymptomWatch {
@@ -140,7 +143,7 @@ impl SymptomWatch {
     /// outlier, or no host has replied in time for a while.
     pub fn record(&mut self, mut sample: Sample) {
         let Sample { sent, point, .. } = sample;
-        if sent < self.recovered_at {
+        if sent < self.ignored_until {
             return;
         }
         if sample.is_lost() && sent < self.cut_until {
@@ -150,9 +153,10 @@ impl SymptomWatch {
         if point == GATEWAY {
             return;
         }
-        self.sent_at = self.sent_at.max(sent);
-        if !self.outliers[point] {
-            self.limit.record(&sample);
+        // A dead host must not cause one burst after another.
+        let was_losing = std::mem::replace(&mut self.is_losing[point], sample.is_lost());
+        if sample.is_lost() && !was_losing && !self.outliers[point] {
+            self.budget.record_loss(sent);
         }
         if sample.is_of_host() && matches!(sample.fate, Fate::Timed(_) | Fate::Answered) {
             self.answered_at = self.answered_at.max(sent);
@@ -178,9 +182,15 @@ impl SymptomWatch {
         self.log.mark_cut(since..until);
         self.cut_until = self.cut_until.max(until);
         if until.since(since) >= ANNOUNCED_OUTAGE_MIN {
-            self.log.remove_within(since.before(OUTAGE_MARGIN)..until);
+            self.discard(since.before(OUTAGE_MARGIN), until);
             self.recovered_at = self.recovered_at.max(until);
         }
+    }
+
+    /// Discards the samples of a period that has just ended, including those whose fates are still unknown.
+    pub fn discard(&mut self, since: Mono, until: Mono) {
+        self.ignored_until = self.ignored_until.max(until);
+        self.log.remove_within(since..until);
     }
 
     pub fn heavy_loss(&self) -> Option<Episode> {
@@ -219,10 +229,6 @@ impl SymptomWatch {
     /// This is never inlined, to keep the probes' stacks small.
     #[inline(never)]
     pub fn advance(&mut self, hosts: &Hosts, now: Mono) -> bool {
-        if self.limit.advance(now) {
-            self.log.remove_within(Mono(0)..now);
-            self.sampled_until = now;
-        }
         let is_due = now.since(self.judged_at) >= JUDGEMENT_INTERVAL || hosts.is_empty();
         if !is_due && now.since(self.loss_judged_at) < URGENT_INTERVAL {
             return false;
@@ -237,10 +243,6 @@ impl SymptomWatch {
         let samples = if is_eventful { self.settled(now) } else { Vec::new() };
         let window = Window::new(&samples);
         self.outliers = window.outliers;
-        if !self.has_sampled_symptom() {
-            // A limit may keep hitting the same hosts, which makes them outliers.
-            self.limit.watch(if self.limit.is_undecided() { &samples } else { &window.hosts }, now);
-        }
         self.judge_heavy_loss(
             Window::of_lost_probes(&samples).as_ref().unwrap_or(&window),
             hosts,
@@ -295,7 +297,7 @@ impl SymptomWatch {
                 self.end_heavy_loss(episode, window);
             }
         } else if is_sought {
-            match detector.detect().filter(|_| !self.limit.is_undecided()) {
+            match detector.detect() {
                 Some((sighting, origin)) => {
                     let place = self.settled_origin(Symptom::Loss, origin).place;
                     let condition = LineCondition::heavy_loss(place);
@@ -391,7 +393,6 @@ impl SymptomWatch {
         }
         let from = self.counts_from[symptom].unwrap_or_default();
         let detected = match symptom {
-            Symptom::Loss | Symptom::DropOuts if self.limit.is_undecided() => None,
             Symptom::Loss => mild_loss::detect(window, hosts, from)
                 .map(|(sighting, origin)| (self.continuing_heavy_loss(sighting), origin)),
             Symptom::DropOuts => drop_outs::detect(window, gaps, hosts, from),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::Schedule;
 use crate::model::Mono;
+use crate::model::budget::Class;
 
 /// The maximum delay before an extra probe that tests whether the agent's own network works.
 pub(super) const CROSS_CHECK_WITHIN: Duration = Duration::from_secs(2);
@@ -24,6 +25,19 @@ impl Schedule {
         if slot.port.is_none_or(|port| self.ports.try_spend(port, at)) {
             slot.has_turn = slot.is_backing_off;
             self.set_due(index, at);
+        }
+    }
+
+    /// Makes the extra probes of a target that has just been probed wait until `free_at`, because a router
+    /// limits pings.
+    ///
+    /// A target that is down also loses its next retries, which only guard against a false failure. Those
+    /// of a few targets would exceed the limit.
+    pub fn apply_ping_budget(&mut self, index: usize, free_at: Mono) {
+        if let Some(slot) = &mut self.slots[index] {
+            slot.is_on_ping_budget = true;
+            slot.is_backing_off = slot.class() == Class::Failing;
+            self.extra_ping_at = self.extra_ping_at.max(free_at);
         }
     }
 

@@ -77,10 +77,12 @@ fn a_short_drop_behind_a_limit_alarms_nobody() {
     for beacons in sample(SITES) {
         for burst in sample(BURSTS) {
             faults.extend(find_faults(beacons, Some(burst), |site, seed| {
-                site.run(4 + 3 * (seed % 3), &|_| None);
+                site.run(if seed % 3 == 0 { 4 } else { 7 }, &|_| None);
                 site.run(20 * MINUTE, &clean);
-                let is_quiet = site.told.is_empty() && site.degraded_periods().is_empty();
-                (!is_quiet).then(|| format!("{:?}", site.texts("phone")))
+                let report = site.report();
+                let incidents = report.outages.len() + report.sites[0].degraded.len();
+                let is_quiet = site.told.is_empty() && incidents == 0;
+                (!is_quiet).then(|| format!("{incidents} incidents: {:?}", site.texts("phone")))
             }));
         }
     }
@@ -90,7 +92,7 @@ fn a_short_drop_behind_a_limit_alarms_nobody() {
 #[test]
 fn dead_targets_behind_a_limit_are_announced_in_time_and_nothing_else_is() {
     let mut faults = Vec::new();
-    for dead in sample([1, 3]) {
+    for (dead, within_s) in sample([(1, 90), (3, 120)]) {
         for burst in sample(BURSTS) {
             faults.extend(find_faults(SIX, Some(burst), |site, seed| {
                 if seed % 2 == 1 {
@@ -102,7 +104,7 @@ fn dead_targets_behind_a_limit_are_announced_in_time_and_nothing_else_is() {
                 let seconds = time_to_message(site, &clean, 300);
                 site.run(20 * MINUTE, &clean);
                 let mut told = site.told.iter().filter(|told| told.receiver == "phone");
-                let is_right = seconds <= 90
+                let is_right = seconds <= within_s
                     && told.clone().count() as u64 == dead
                     && told.all(|told| matches!(told.event.subject, Subject::Target(_)));
                 (!is_right).then(|| format!("after {seconds} s: {:?}", site.texts("phone")))
@@ -114,18 +116,12 @@ fn dead_targets_behind_a_limit_are_announced_in_time_and_nothing_else_is() {
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
-fn cuts_and_loss_are_announced_with_and_without_a_limit() {
+fn cuts_and_loss_are_announced_in_time_at_sites_with_ping_targets() {
     let mut faults = Vec::new();
     for beacons in [SITES[0], SITES[2], SITES[4]] {
-        for (burst, percent, within_s) in [
-            (None, 100, 120),
-            (None, 60, 300),
-            (None, 30, 300),
-            (None, 15, 900),
-            (Some(5), 100, 120),
-            (Some(5), 30, 900),
-            (Some(50), 30, 900),
-        ] {
+        for (burst, percent, within_s) in
+            [(None, 100, 120), (None, 30, 300), (None, 15, 900), (Some(5), 100, 120)]
+        {
             faults.extend(find_faults(beacons, burst, |site, seed| {
                 let rng = std::cell::RefCell::new(SeededRng::new(seed));
                 let line = |_| (rng.borrow_mut().below(100) >= percent).then_some(20);

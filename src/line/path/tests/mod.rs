@@ -90,6 +90,8 @@ fn observation(target: usize, ip: IpAddr, is_answered: bool, started: Mono) -> O
         is_rejected: false,
         first_packet: None,
         slow_ip: None,
+        pings: 0,
+        ping_rate: 0.0,
         started,
     }
 }

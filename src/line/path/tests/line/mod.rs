@@ -410,10 +410,11 @@ impl Run<'_> {
                 let misses = &mut self.misses[result.target];
                 *misses = if result.response == Response::Unanswered { *misses + 1 } else { 0 };
                 let is_confirming = self.line.has_slow_failures && (1..3).contains(misses);
-                let wait_s = if is_confirming { 0 } else { self.line.interval_s };
-                let due = result.started.after(Duration::from_secs(wait_s));
-                self.events.push((due.max(now), Event::Probe(result.target)));
                 self.monitor.record_result(result, (result, now), now);
+                let tick = result.started.after(Duration::from_secs(self.line.interval_s));
+                let allowed_at = self.monitor.ping_allowed_at(result.target).unwrap_or(now);
+                let due = if is_confirming { tick.min(allowed_at) } else { tick };
+                self.events.push((due.max(now), Event::Probe(result.target)));
             }
             Event::Reply(ping, reply) => self.monitor.record_ping(&ping, reply, now),
             Event::Keepalive => {
@@ -477,9 +478,10 @@ impl Run<'_> {
                 }
             }
             Action::CrossCheck(target) | Action::Recheck(target) => {
+                let allowed_at = self.monitor.ping_allowed_at(target).unwrap_or(now);
                 for (at, event) in &mut self.events {
                     if matches!(event, Event::Probe(index) if *index == target) {
-                        *at = now;
+                        *at = allowed_at.min(*at).max(now);
                     }
                 }
             }
@@ -575,6 +577,8 @@ impl Run<'_> {
             has_fallen_back,
             is_rejected: interception.unwrap_or(is_broken),
             first_packet: Some(packet),
+            pings: if host.port == 0 { 2 - u32::from(is_prompt) } else { 0 },
+            ping_rate: if host.port == 0 { 1.0 / self.line.interval_s as f32 } else { 0.0 },
             ..observation(target, host.ip, is_answered, now)
         };
         let takes = match (is_prompt, is_answered) {
