@@ -40,7 +40,7 @@ const WHOLE_KEYS: &[(&str, &[&str], &str)] = &[
     ("hosts", &["metrics"], SERVING),
     ("webhook", &["url"], r#"did you mean "webhook"?"#),
     ("group_wait", &["command"], RUNNING),
-    ("targets", &["groups"], r#"write "targets": ["group:NAME"]"#),
+    ("targets", &["group", "groups"], r#"write "targets": ["group:NAME"]"#),
     ("key_file", &["key"], r#"did you mean "key_file"?"#),
     ("paused", &["alert"], MUTING),
     ("paused", &["disabled"], r#"did you mean "paused"?"#),
@@ -191,12 +191,13 @@ const RECEIVER: Table = &[
     (&["pass"], r#"did you mean "password"?"#),
     (
         &["user", "login", "host", "server", "port", "tls", "ssl"],
-        r#"write "smtp": "smtp://USER@HOST:PORT", with smtps:// for port 465"#,
+        r#"write "smtp": "smtp://USER@HOST:PORT""#,
     ),
     (&["email", "mail", "recipient"], r#"write it as "to", beside "smtp" and "from""#),
     (&["url", "topic", "chat", "token", "user", "key_"], r#"put it into the URL in "webhook""#),
     (&["event", "when", "on_"], r#"list the events as "on""#),
     (&["command", "exec", "script"], RUNNING),
+    (&["hours"], r#"write the hours without messages as "quiet""#),
     (&["remind", "resend"], r#"write the time and its unit as "repeat""#),
 ];
 
