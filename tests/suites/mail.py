@@ -231,6 +231,7 @@ def test_logins_and_tls():
     login = {"password_file": "mail.password"}
     check_delivered("the guide's receiver uses implicit TLS and a login", {**example, **login, "name": "ops", "to": [example["to"]]}, "ESMTPSA")
     check_delivered("STARTTLS with a login", receiver(SUBMISSION, **login), "ESMTPSA")
+    check_delivered("smtp:// on port 465 starts with TLS", receiver(f"{SUBMISSION}:465", **login), "ESMTPSA")
     check_delivered("AUTH LOGIN", receiver(f"{SUBMISSION}:{LOGIN_ONLY_PORT}", password="${SECRET}"), "ESMTPSA", SECRET=PASSWORD)
     check_delivered("a password in the URL", receiver("smtps://${USER}:${SECRET}@mail.example.org"), "ESMTPSA", USER=USER, SECRET=PASSWORD)
     check_delivered("a login on loopback needs no TLS", receiver(f"smtp://{USER}@localhost:{NO_TLS_PORT}", **login), "ESMTPA")
@@ -250,7 +251,6 @@ def test_logins_and_tls():
     check_refused("another name", receiver("smtps://alias.example.org"), "TLS: its certificate .*check the host name")
     check_refused('"cert": "trusted"', receiver(f"smtp://{HOST}:{UNTRUSTED_PORT}", cert="trusted"), "TLS: its certificate")
     check_refused("smtps:// on port 587", receiver("smtps://mail.example.org:587"), "TLS: .*write smtp://")
-    check_refused("smtp:// on port 465", receiver("smtp://mail.example.org:465", timeout="10s"), "greeting: .*needs smtps://")
     check_refused("a closed port", receiver("smtp://mail.example.org:26"), "connect to .*refused; check the host")
     check_refused("another domain", {**receiver("smtp://mail.example.org:25"), "to": ["a@example.net"]}, "554 .*Relay access denied")
 

@@ -83,13 +83,6 @@ pub struct SmtpUrl {
     pub address: HostPort,
 }
 
-impl SmtpUrl {
-    /// Returns whether the URL uses `smtp` with the default port of `smtps` (465), or vice versa.
-    pub fn has_port_of_other_scheme(&self) -> bool {
-        self.address.port == default_port(!self.is_implicit_tls)
-    }
-}
-
 fn default_port(is_implicit_tls: bool) -> u16 {
     if is_implicit_tls { IMPLICIT_TLS_PORT } else { STARTTLS_PORT }
 }
@@ -109,7 +102,9 @@ impl FromStr for SmtpUrl {
         if authority.ends_with(']') || !authority.contains(':') {
             authority += &format!(":{}", default_port(is_implicit_tls));
         }
-        let address = authority.parse().map_err(|_| expected)?;
+        let address: HostPort = authority.parse().map_err(|_| expected)?;
+        // Providers call it an SMTP port too, but it always starts with TLS.
+        let is_implicit_tls = is_implicit_tls || address.port == IMPLICIT_TLS_PORT;
         Ok(SmtpUrl { is_implicit_tls, address })
     }
 }
@@ -212,6 +207,7 @@ mod tests {
             ("smtps://h", "h:465", true),
             ("SMTP://h/", "h:587", false),
             ("smtp://h:25", "h:25", false),
+            ("smtp://h:465", "h:465", true),
             ("smtps://[::1]", "[::1]:465", true),
         ] {
             let url: SmtpUrl = text.parse().unwrap();

@@ -135,8 +135,6 @@ impl Server<'_> {
         let reply = session.read_reply("greeting").map_err(|failed| {
             let hint = if self.url.is_implicit_tls {
                 "check the host and port"
-            } else if self.url.has_port_of_other_scheme() {
-                "port 465 needs smtps://"
             } else {
                 "check the port, and use smtps:// if it expects TLS from the start"
             };
