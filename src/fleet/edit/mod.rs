@@ -187,8 +187,11 @@ impl Fleet {
         let old = replace(&mut self.agents[index], settings)?;
         let name = self.agents[index].name.clone();
         if name != old.name && old.contact == Contact::DialsIn {
+            // Without its group, the new agent would get the checks that are kept from customers.
+            let group = self.groups_of(&old.name).first().map(|group| format!(" --group {group}"));
             return Err(format!(
-                "an agent that connects to the manager is known by its name: invite {name}, and then revoke {}",
+                "an agent that connects to the manager is known by its name: invite {name}{}, and then revoke {}",
+                group.unwrap_or_default(),
                 old.name
             ));
         }

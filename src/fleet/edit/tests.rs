@@ -97,7 +97,8 @@ fn an_edit_of_a_target_changes_only_what_it_names() {
 
 #[test]
 fn an_invalid_edit_says_what_is_wrong() {
-    let text = r#"{"agents":[{"name":"pi","dials_in":true}],"alerts":[{"name":"phone","run":["a"]}],
+    let text = r#"{"agents":[{"name":"pi","dials_in":true},{"name":"till","dials_in":true}],
+        "groups":[{"name":"shop","agents":["till"]}],"alerts":[{"name":"phone","run":["a"]}],
         "targets":["nas h:1","web https://me:pw@h/",{"name":"raw","address":"h:2","script":[{"send":"a"}]}]}"#;
     for (command, expected) in [
         ("nas~down_aftr=5", r#"nas: unknown key "down_aftr": did you mean "down_after"?"#),
@@ -127,6 +128,7 @@ fn an_invalid_edit_says_what_is_wrong() {
         ("alert:phone~run=", r#""run" is empty"#),
         ("agent:po~note=x", "no agent is named po: did you mean pi?"),
         ("agent:pi~name=po", "invite po, and then revoke pi"),
+        ("agent:till~name=box", "invite box --group shop, and then revoke till"),
         ("window:1~exclude=true", "no window is named 1"),
     ] {
         let error = set(&mut fleet(text), command, None).unwrap_err();

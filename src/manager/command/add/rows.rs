@@ -453,14 +453,16 @@ fn site_hints(fleet: &Fleet, placements: &Placements, is_dry_run: bool) -> Vec<S
             };
             hints.push(format!("to probe only from the manager's site, {how}"));
         }
+        // With several sites, a command that is ready to paste would probably name the wrong one.
+        let (site, place) = match others {
+            [] => (*site, site.to_string()),
+            _ => ("SITE", format!("one site ({})", format_list(&sites, LISTED_NAMES_MAX))),
+        };
         let mut option = format!("--group {site}");
-        if !others.is_empty() {
-            option += &format!(" (other sites: {})", format_list(others, LISTED_NAMES_MAX));
-        }
         if !is_dry_run {
             option += &format!(", or run: {}", hint::manager(&format!("set {name} group={site}")));
         }
-        hints.push(format!("to probe only from {site}, use {option}"));
+        hints.push(format!("to probe only from {place}, use {option}"));
     }
     if let Some(group) = &target.group {
         let command = hint::manager(&format!("invite NAME --group {group}"));

@@ -184,7 +184,7 @@ fn sites_may_have_devices_with_one_name_and_address() {
     let by_group = "probed by pi, because its group";
     let without_site = "\nc8-nas: probed by local, because a group's private address isn't tried by the \
          agents of other groups (pi); if the device is in the network of pi, run: tcpmon-manager set c8-nas agents=pi\n\
-         to probe only from c3, use --group c3 (other sites: c7), or run: tcpmon-manager set c8-nas group=c3\n\
+         to probe only from one site (c3, c7), use --group SITE, or run: tcpmon-manager set c8-nas group=SITE\n\
          if c8 is a site of its own, give it an agent now: tcpmon-manager invite NAME --group c8";
     let new = |name: &str, group: &str| {
         format!("1 added, 0 already present\nnew:\n  {name}  192.168.1.10:445  group={group}")
