@@ -204,29 +204,22 @@ impl Roster<'_> {
         (!names.is_empty()).then(|| format_list(&names, NAMED_MAX))
     }
 
-    /// Returns the agents that don't get `target` because they are in a group, or because it is a
-    /// local device with credentials. Once one of its agents has found the address, those at other
-    /// places don't count.
+    /// Returns the agents that don't get `target` because they are in a group, or because it has
+    /// credentials. Once an agent has found the address, those at other places don't count.
     fn left_out(&self, target: &FleetTarget, placement: Option<&Placement>) -> Vec<Name> {
-        if target.agents.is_some() || target.derived.group_agents.is_some() {
+        let is_named = target.agents.is_some() || target.derived.group_agents.is_some();
+        if is_named || target.kind.is_heartbeat() {
             return Vec::new();
         }
-        if target.needs_named_agents() {
-            let may_be_remote = target.has_credentials()
-                && target.address.host.is_local()
-                && !target.is_on_loopback();
-            let agents = self.candidates.iter().map(|candidate| candidate.agent);
-            let remote = agents.filter(|agent| may_be_remote && !agent.is_built_in());
-            return remote.map(|agent| agent.name.clone()).collect();
-        }
-        let found = placement.filter(|&placement| {
-            let mut rules = self.rules(target, Some(placement));
-            rules.any(|(it, rule)| rule.assigns() && placement.was_found_by(&it.agent.name))
-        });
+        let found = placement.filter(|it| !it.is_unconfirmed && !it.holders.is_empty());
         let mut agents = Vec::new();
         for (Candidate { agent, .. }, rule) in self.rules(target, placement) {
-            let is_elsewhere = found.is_some_and(|it| !it.admits(target, &agent.name, false));
-            if matches!(rule, Rule::Secret | Rule::OtherGroup) && !is_elsewhere {
+            let is_kept_out = if target.has_credentials() {
+                !agent.is_built_in()
+            } else {
+                matches!(rule, Rule::Secret | Rule::OtherGroup)
+            };
+            if is_kept_out && found.is_none_or(|it| it.admits(target, &agent.name, false)) {
                 agents.push(agent.name.clone());
             }
         }

@@ -242,6 +242,27 @@ impl Placements {
         has_changed
     }
 
+    /// Returns the devices that an edit moves from a site's group to one without agents, and that the
+    /// manager's LAN would then claim, each with the site's agents. These must be named, or the manager
+    /// would probe another device. The edit must not have removed or reordered any targets.
+    pub fn claimed_by_label(&self, before: &Fleet, after: &Fleet) -> Vec<(Name, Vec<Name>)> {
+        let is_label = |name: &Name| {
+            after.groups.iter().all(|group| group.name != *name || group.agents.is_empty())
+        };
+        let mut claimed = Vec::new();
+        for (old, new) in before.targets.iter().zip(&after.targets) {
+            let Some(agents) = &old.derived.group_agents else { continue };
+            let is_unnamed = old.agents.is_none() && new.agents.is_none();
+            let is_labelled =
+                old.address == new.address && new.group.as_ref().is_some_and(is_label);
+            let is_remote = !agents.iter().any(|agent| self.home.holders.contains(agent));
+            if is_unnamed && is_labelled && is_remote && self.is_at_home(new) {
+                claimed.push((new.name.clone(), agents.clone()));
+            }
+        }
+        claimed
+    }
+
     /// Returns the targets that another place holds only because the manager's LAN has had no
     /// answer. The manager should keep trying them, and report an answer as the [`Sighting`] of the
     /// agents in its LAN.

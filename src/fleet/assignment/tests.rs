@@ -703,19 +703,49 @@ fn a_failing_check_that_its_secret_keeps_from_an_agent_is_warned_about() {
 }
 
 #[test]
-fn a_login_that_keeps_a_local_device_from_its_site_comes_with_the_remedy() {
-    for (address, is_local) in
-        [("192.168.1.16:80", true), ("nas.lan:80", true), ("203.0.113.1:80", false)]
-    {
-        let mut play = Play::new(&nas_at(address, r#""script": {"preset": "http", "user": "me"}"#));
+fn a_login_that_keeps_a_device_from_its_site_comes_with_the_remedy() {
+    const LOGIN: &str = r#""script": {"preset": "http", "user": "me"}"#;
+    for address in ["192.168.1.16:80", "nas.lan:80"] {
+        let mut play = Play::new(&nas_at(address, LOGIN));
         let reason = play.fleet.describe_probers(&play.fleet.targets[0], &play.placements);
-        assert_eq!(reason.contains("set nas agents=AGENT"), is_local, "{reason}");
-        assert_eq!(reason.matches("credentials").count(), 1, "{reason}");
+        assert!(reason.ends_with("set nas agents=AGENT"), "{reason}");
         for (outcomes, is_failing) in [(".....", false), ("....x", true), ("....+", false)] {
             play.see(outcomes);
-            let is_warned = play.warnings().contains("set nas agents=AGENT");
-            assert_eq!(is_warned, is_local && is_failing, "{address} {outcomes}");
+            assert_eq!(
+                play.warnings().contains("agents=AGENT"),
+                is_failing,
+                "{address} {outcomes}"
+            );
         }
+    }
+
+    // An edit names only the agents at the place where the device has answered.
+    for (outcomes, expected) in
+        [("xxx+x", "set nas agents=shop"), ("xxxx+", "set nas agents=attic")]
+    {
+        let mut play = Play::new(&nas_at("192.168.1.16:80", r#""tags": []"#));
+        play.see("xxx.x");
+        play.see(outcomes);
+        let after = Play::new(&nas_at("192.168.1.16:80", LOGIN)).fleet;
+        let hints = after.exclusions_since(&play.fleet, &play.placements).concat();
+        assert!(hints.ends_with(expected), "{hints}");
+    }
+}
+
+#[test]
+fn a_label_does_not_hand_a_sites_device_to_its_twin_in_the_managers_lan() {
+    for (address, group, is_claimed) in [
+        ("192.168.1.10:445", IN_FLORIST, true),
+        ("192.168.7.10:445", IN_FLORIST, false),
+        ("192.168.1.10:445", r#""group": "shop""#, false),
+        ("192.168.1.10:445", r#""tags": []"#, false),
+    ] {
+        let mut play = Play::new(&nas_at(address, r#""group": "shop""#));
+        play.enter_lan();
+        let after = Play::new(&nas_at(address, group)).fleet;
+        let claimed = play.placements.claimed_by_label(&play.fleet, &after);
+        let agents: Vec<String> = claimed.iter().map(|(_, agents)| agents.join(",")).collect();
+        assert_eq!(agents.concat(), if is_claimed { "shop" } else { "" }, "{address} {group}");
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::json::{self, Object};
-use crate::base::text::{format_list, limit_lines};
+use crate::base::text::limit_lines;
 use crate::base::units::pluralize;
 use crate::config::PATTERNS_MAX;
 use crate::fleet::edit::{Change, Section, Selector, Setting, SettingRow};
@@ -23,8 +23,6 @@ use crate::sys::cli::{Args, EarlyExit, Program};
 const SETTINGS_MAX: usize = 256;
 /// Maximum number of changes that are printed as text. Any others are only counted.
 const LISTED_CHANGES_MAX: usize = 40;
-/// Maximum number of names that a hint lists.
-const LISTED_NAMES_MAX: usize = 8;
 
 pub(super) const SET: Program = Program {
     name: "tcpmon-manager set",
@@ -142,6 +140,13 @@ pub(super) fn apply(
             let result = fleet.set(&selector, settings, loaded.as_ref());
             changes
                 .extend(result.map_err(|error| error + &title_hint(&before, &selector, settings))?);
+        }
+        if settings.iter().any(|setting| setting.key == "group") {
+            for (name, agents) in editor.placements(fleet).claimed_by_label(&before, fleet) {
+                let target = Selector::new(Section::Target, name.as_str());
+                let agents = Setting::new("agents", &agents.join(","));
+                changes.extend(fleet.set(&target, &[agents], None)?);
+            }
         }
         let mut outcome = SetOutcome { changes, hints: hints(&before, fleet) };
         outcome.hints.extend(exclusion_hints(editor, &before, fleet));
@@ -263,24 +268,13 @@ fn choose_formats(
 /// Returns hints about consequences of an edit that the user may not expect.
 fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
     let mut hints = Vec::new();
-    let mut moved = Vec::new();
     for (old, new) in before.targets.iter().zip(&after.targets) {
-        let names_agents = new.agents.is_some() || new.derived.group_agents.is_some();
-        if new.has_credentials() && !old.has_credentials() && !names_agents {
-            moved.push(new.name.as_str());
-        }
         let has_other_check = new.exchange != old.exchange
             || new.address != old.address
             || new.settings.cert_days != old.settings.cert_days;
         if hints.is_empty() && has_other_check {
             hints.extend(new.check_warnings().pop());
         }
-    }
-    if !moved.is_empty() && !after.agents.iter().all(FleetAgent::is_built_in) {
-        let names = format_list(&moved, LISTED_NAMES_MAX);
-        hints.push(format!(
-            "only the manager probes {names} now, because of the credentials; to send them to an agent, set agents=NAME"
-        ));
     }
 
     let pairs = before.targets.iter().zip(&after.targets);
@@ -304,9 +298,9 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
     hints
 }
 
-/// Returns lines about the agents in groups that an edit leaves out.
+/// Returns lines about the agents that an edit leaves out.
 fn exclusion_hints(editor: &FleetEditor<'_>, before: &Fleet, after: &Fleet) -> Vec<String> {
-    if after.groups.iter().all(|group| group.agents.is_empty()) {
+    if after.agents.iter().all(FleetAgent::is_built_in) {
         return Vec::new();
     }
     let mut after = after.clone();
