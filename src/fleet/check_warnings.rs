@@ -12,8 +12,8 @@ impl FleetTarget {
         let awaits_expiry = self.settings.cert_days.is_some_and(|days| days > 0);
         if awaits_expiry && !self.may_see_certificate() {
             return vec![format!(
-                "{}: cert_days has no effect, because a certificate is checked only with tls or an \
-                 https:// URL",
+                "{}: cert_days has no effect, because a certificate is checked only with tls=true, \
+                 tls=starttls or an https:// URL",
                 self.name
             )];
         }

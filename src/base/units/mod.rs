@@ -156,7 +156,7 @@ fn split_number(text: &str) -> Option<(u64, &str)> {
 }
 
 /// Parses a duration that may contain spaces and spelled-out units, such as `1 hour` or `90 min`,
-/// and weeks, as in `1w`.
+/// weeks, as in `1w`, and a fraction of a second, as in `1.5s`.
 pub(crate) fn parse_human_duration(text: &str) -> Result<Duration, String> {
     // A space between two numbers stays, so that `1 30m` is refused instead of read as `130m`.
     let mut short = String::new();
@@ -168,6 +168,10 @@ pub(crate) fn parse_human_duration(text: &str) -> Result<Duration, String> {
     }
     for unit in ["week", "day", "hour", "minute", "min", "second", "sec"] {
         short = short.replace(&format!("{unit}s"), unit).replace(unit, &unit[..1]);
+    }
+    let seconds = short.strip_suffix('s').filter(|it| it.contains('.')).and_then(parse_seconds);
+    if let Some(seconds) = seconds.filter(|it| it.subsec_micros() % 1000 == 0) {
+        return Ok(seconds);
     }
     let Some((weeks, rest)) = short.split_once('w') else { return parse_duration(&short) };
     let rest = if rest.is_empty() { Duration::ZERO } else { parse_duration(rest)? };

@@ -41,6 +41,8 @@ const WHOLE_KEYS: &[(&str, &[&str], &str)] = &[
     ("webhook", &["url"], r#"did you mean "webhook"?"#),
     ("group_wait", &["command"], RUNNING),
     ("targets", &["group", "groups"], r#"write "targets": ["group:NAME"]"#),
+    ("weekly", &["daily"], r#"write "weekly": "daily HH:MM-HH:MM""#),
+    ("group_wait", &["delay", "after"], r#"set "outage_after" outside the receiver, on targets"#),
     ("key_file", &["key"], r#"did you mean "key_file"?"#),
     ("paused", &["alert"], MUTING),
     ("paused", &["disabled"], r#"did you mean "paused"?"#),
@@ -202,7 +204,7 @@ const RECEIVER: Table = &[
 ];
 
 const WINDOW: Table = &[(
-    &["start", "end", "until", "day", "daily", "time_", "schedule", "cron", "duration"],
+    &["start", "end", "until", "day", "time_", "schedule", "cron", "duration"],
     r#"write "from" and "to", or "weekly": "DAY HH:MM-HH:MM""#,
 )];
 
@@ -332,6 +334,10 @@ pub(super) fn exact_remedy(key: &str, entry: Value<'_>, names: &[&str]) -> Optio
     let names_method = |value| DELIVERY_TYPES.contains(&&*scalar(value));
     if key == "type" && names.contains(&"group_wait") && entry.get(key).is_some_and(names_method) {
         return Some("its other keys already say that; remove it".to_string());
+    }
+    // Other services take their token in the URL.
+    if key == "token" && entry.get("webhook").is_some_and(|url| scalar(url).contains("ntfy")) {
+        return Some(r#"write "headers": { "Authorization": "Bearer TOKEN" }"#.to_string());
     }
     let row = WHOLE_KEYS.iter().find(|(mark, keys, _)| names.contains(mark) && keys.contains(&key));
     row.map(|(.., remedy)| remedy.to_string())

@@ -51,6 +51,8 @@ fn an_unknown_key_gets_one_remedy_that_fits_on_a_line() {
         (RECEIVER, r#""command": "a""#, r#""run": ["#),
         (HOOK, r#""user": "a""#, r#"URL in "webhook""#),
         (HOOK, r#""token": "hunter2""#, r#"URL in "webhook""#),
+        (&HOOK.replace("//h", "//ntfy.sh"), r#""token": "hunter2""#, "Bearer TOKEN"),
+        (HOOK, r#""delay": "5m""#, "outage_after"),
         (HOOK, r#""type": "webhook""#, "keys already say"),
         (HOOK, r#""type": "slack""#, r#"as "body""#),
         (RECEIVER, r#""type": "command""#, "keys already say"),

@@ -666,6 +666,7 @@ fn a_file_takes_the_units_and_names_that_people_write() {
     for (file, written, canonical) in [
         (TARGET, r#""interval": "15 min""#, r#""interval": "15m""#),
         (TARGET, r#""interval": "1 hour""#, r#""interval": "1h""#),
+        (TARGET, r#""slow": "1.5s""#, r#""slow": "1500ms""#),
         (TARGET, r#""loss": "2%""#, r#""loss": 2"#),
         (TARGET, r#""goal": "99.9 %""#, r#""goal": 99.9"#),
         ("[{@}]", r#""address": "heartbeat:1w""#, r#""address": "heartbeat:7d""#),
