@@ -8,6 +8,9 @@
 //! any of those, and a summary that it has in part is lost. After a restart, the agent therefore
 //! needs to know them before any manager has connected. Each saved range reaches ahead of what was
 //! sent, and is renewed when half of that margin is used, so that sending rarely waits for a save.
+//!
+//! A run's gap can be too short if the spool drops that run while this file can't be saved, and the
+//! agent is then killed.
 
 use std::path::Path;
 use std::time::Duration;

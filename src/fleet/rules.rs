@@ -10,6 +10,10 @@ use crate::model::{
 };
 
 /// Lower bound on the result of [`Fleet::lookback`].
+///
+/// A restarted manager sees nothing earlier. If a target and its dependency both failed before that, it
+/// can't tell that the target went on answering without the dependency, and so shows it as unreachable.
+/// An open alert stays open.
 const LOOKBACK_MIN: Duration = Duration::from_secs(3600);
 
 /// Builds the rules for evaluating a target from its `settings`, using the built-in default for

@@ -288,6 +288,8 @@ impl<'a> Reader<'a> {
 
     /// Builds a syntax error at the next token. If the token is a single quote or starts a comment,
     /// the error includes a hint.
+    ///
+    /// Comments are refused because a command that rewrites the file would lose them.
     fn expected(&self, text: &'static str) -> SyntaxError {
         match self.text[self.pos..].chars().next() {
             Some(quote @ ('\'' | '‘' | '’' | '`')) => {

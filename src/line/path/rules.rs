@@ -9,6 +9,7 @@ use crate::base::keyword::words;
 use crate::model::PathEvidence;
 
 /// The number of networks from which their failure puts the line in doubt.
+/// Far ends in one network count as one, or trouble at a single hoster would look like a broken line.
 const DOUBTFUL_MIN: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

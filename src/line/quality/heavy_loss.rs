@@ -2,6 +2,10 @@
 //!
 //! This has to be quick, so the loss is *suspected* as soon as it looks high, and the hosts and routers
 //! then get extra pings. Every function here takes a window [without gaps](Window::without_gaps).
+//!
+//! A steady loss just below the threshold can be proved by chance, and then stays heavy until it falls
+//! below half. Without a public target, about one episode in 40 is placed on the path to the manager
+//! although it is the line's, because the router's first pings happened to get through.
 
 use std::time::Duration;
 

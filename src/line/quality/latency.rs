@@ -38,6 +38,7 @@ struct Summary {
     us: u64,
     usual_us: u64,
     /// Whether the typical host exceeded the learned limit, and none came close to its usual value.
+    /// Every host must have slowed, because a slow line affects them all.
     is_unusual: bool,
 }
 

@@ -5,6 +5,7 @@
 //! because of a firewall, is still outvoted.
 //!
 //! The agent says in a [`Note`] that an address is its own, so older records keep their verdicts.
+//! Agents up to 0.9.0 write no such note, so their successes still count.
 
 use super::health::State;
 use super::row::RowRecord;

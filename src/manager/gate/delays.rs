@@ -28,6 +28,9 @@ pub const MISSED_TURN: Duration = hours(1);
 pub const FIRST_REPORT: Duration = seconds(15);
 /// `uncertain`: how long an outage waits while a dependency or the line may turn out to be down. With the
 /// same `interval` as the target, a dependency needs up to one to fail, and half of another to confirm that.
+///
+/// While a direct or indirect dependency is silenced or in maintenance, the wait begins [`GRACE`] after the
+/// failure, because a server that shuts down stops its services first.
 pub fn uncertain(interval: Duration) -> Duration {
     (interval * 2).clamp(minutes(1), minutes(10))
 }

@@ -182,6 +182,8 @@ pub fn record_revoked(data: &Path, agent: &Name, keys: &[Key]) -> Result<()> {
 
 /// If the key that `agent` received when it joined is damaged, keeps the file as `.bad` and locks the
 /// agent out, so that the other agents can still be served. Returns a notice in that case.
+///
+/// The file is never just moved aside, because an agent without a key file may be one that needs no key.
 pub fn replace_damaged_key(data: &Path, agent: &FleetAgent) -> Result<Option<String>> {
     let Some(path) = key_file_of(data, agent) else { return Ok(None) };
     let bytes = files::read_private(&path, "key file", key::FILE_BYTES_MAX)?;

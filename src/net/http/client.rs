@@ -223,6 +223,8 @@ impl<'a> Post<'a> {
 
 /// Returns whether `reply` is an HTML document. Its `Content-Type` doesn't show that, because Slack sends
 /// its `ok` as `text/html`.
+///
+/// A service never acknowledges a message with a page, so such a 2xx comes from a login page or a portal.
 fn is_web_page(reply: &str) -> bool {
     const TAGS: [&str; 7] =
         ["<!doctype html", "<html", "<head", "<title", "<meta", "<body", "<script"];

@@ -25,6 +25,8 @@ use crate::sys::threads::lock;
 const ROUTES_VALID_FOR: Duration = Duration::from_secs(60);
 
 /// Returns whether a connection from `local` to `peer` is known to stay on this host or in its LAN.
+///
+/// A port that `ssh -L` forwards looks like a server on this host, although its traffic crosses the line.
 pub fn is_nearby(local: IpAddr, peer: IpAddr) -> bool {
     static CACHE: Mutex<(Mono, Vec<Cidr>)> = Mutex::new((Mono(0), Vec::new()));
     if peer.to_canonical().is_loopback() || peer == local {

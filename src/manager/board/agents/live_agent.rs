@@ -454,6 +454,9 @@ impl LiveAgent {
     }
 
     /// Returns whether two agents are at different locations, based on their sites and addresses.
+    ///
+    /// Agents that share a line can't be witnesses for each other. Groups count as well as addresses,
+    /// because sites that connect through one VPN subnet would otherwise look like a single place.
     pub fn is_apart_from(&self, other: &LiveAgent) -> bool {
         let have_sites = !self.groups.is_empty() && !other.groups.is_empty();
         if have_sites && !self.groups.iter().any(|group| other.groups.contains(group)) {

@@ -101,6 +101,9 @@ impl Origin {
     }
 
     /// Returns the agent's host, for deciding what it sees at loopback addresses.
+    ///
+    /// An agent that connects through an SSH tunnel comes from a loopback address, and so counts as being
+    /// on the manager's host.
     pub fn host(self) -> Location {
         if !self.is_outside() && (self.agent.is_loopback() || self.agent == self.manager) {
             return Location::Home;

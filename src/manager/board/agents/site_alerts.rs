@@ -302,6 +302,10 @@ impl SiteAlerts {
     }
 
     /// Passes the mild symptoms to the damper. Its alert begins no earlier than `severe_until`.
+    ///
+    /// Only a symptom that is still present opens the alert, so one that was over before the manager
+    /// learned of it isn't announced. The all-clear waits up to [`delays::POOR_LINE`] longer while packets
+    /// are still lost or slow.
     fn follow_mild_symptoms(&mut self, site: &SiteNow<'_>, severe_until: Wall, now: Wall) {
         self.symptoms.is_any_present = false;
         self.mild.prolong(severe_until);

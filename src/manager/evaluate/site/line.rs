@@ -460,7 +460,7 @@ impl LineRecords {
     }
 
     /// Starts a period of heavy loss, unless one is ongoing. Its loss includes the records from before
-    /// it was detected.
+    /// it was detected. A site's average loss is the mean of its records, so it can lack those first minutes.
     fn begin_heavy_loss(&mut self, since: Wall, place: LossPlace) {
         let from = match self.degraded.last_heavy_loss() {
             Some(last) if last.span().is_ongoing() => return,

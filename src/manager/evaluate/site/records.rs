@@ -4,6 +4,11 @@
 //! a backlog can interleave the records of several runs. Compaction doesn't affect the result: it
 //! preserves every record that matters here, and its summaries still show when the agent was
 //! running.
+//!
+//! An agent that has lost power can't record when that happened. Its stop is dated from the manager's
+//! last contact or, if it was already disconnected, from its first missed probe. A stop that misses no
+//! probe then goes unnoticed, unless the host has rebooted. An agent without targets records only every
+//! five minutes, so its stop can be off by that much.
 
 use std::time::Duration;
 

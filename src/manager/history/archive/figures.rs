@@ -4,6 +4,8 @@
 //! time zones, maintenance and charts. To save space, a slice with widely spread latencies joins up to
 //! four buckets into one. Reading divides them again in the proportions of the day, so that the slices
 //! add up to the day exactly.
+//!
+//! A slice ends with the hour, or earlier where an outage, excluded maintenance or a group begins or ends.
 
 use super::packing::{Packer, Unpacker};
 use crate::base::json::object_fields;

@@ -372,6 +372,8 @@ fn is_inside(kind: IncidentKind) -> bool {
     }
 }
 
+/// Returns the incident with the most [harm](SiteIncident::harm). In that ranking, every 50 ms of latency
+/// counts as 1 % loss, and drop-outs count as 4.5 %.
 fn worst<'i, 'r>(incidents: &'i [SiteIncident<'r>]) -> Option<&'i SiteIncident<'r>> {
     incidents.iter().max_by_key(|incident| incident.harm())
 }
