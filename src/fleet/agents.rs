@@ -162,7 +162,7 @@ impl Entry for FleetAgent {
         keys.describe("targets that should always respond; while all are down, the site's internet counts as down");
         keys.string_list("anchors", &mut self.anchors, NAMES_MAX, "a name in quotes");
         outage_after_key(keys, &mut self.outage_after);
-        keys.describe("the percentage of lost packets at which the internet is poor, instead of 3 (mild) and 10 (severe); 0 turns off the default rules for loss, drop-outs and latency");
+        keys.describe("the percentage of lost packets at which the internet is poor; by default, 3 is mild and 10 is severe. 0 turns off the default rules for loss, drop-outs and latency");
         keys.number("line_loss", &mut self.line_loss, 0..=100);
         keys.describe(
             "the networks of the main line; outside them, the site is on its backup line",

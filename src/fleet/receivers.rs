@@ -174,7 +174,7 @@ impl Entry for AlertRule {
         if self.is_on_given {
             keys.always(&["on"]);
         }
-        keys.describe("the events to send; if unset, also `partly` when a site loses a target");
+        keys.describe("the events to send; the default also includes `partly`, for a target that one site can't reach");
         keys.string_list("on", &mut self.on, EventKind::ALL.len(), "an event in quotes");
         keys.describe("the targets to alert on: names or patterns");
         keys.string_list("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
@@ -198,7 +198,7 @@ impl Entry for AlertRule {
             "time to collect changes into one message; shorter outages are usually left out",
         );
         keys.duration("group_wait", &mut self.group_wait, GROUP_WAIT);
-        keys.describe("daily hours, in the fleet's zone, in which messages wait, except `alive` and the end of an incident");
+        keys.describe("daily hours in which messages are held; `alive` and the end of an incident are still sent");
         keys.text::<QuietHours>("quiet", &mut self.quiet, "times such as \"22:00-07:00\"");
         keys.comment(&mut self.comment);
     }

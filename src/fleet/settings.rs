@@ -47,7 +47,7 @@ impl Settings {
         keys.duration_or_seconds("interval", &mut self.interval, INTERVAL, PLAIN_INTERVALS);
         keys.describe("time limit of a probe, including retries; at most the interval. With a URL, a script or `tls`, the default is 9s, of which at most 3s may be spent connecting");
         keys.duration_or_seconds("timeout", &mut self.timeout, TIMEOUT, PLAIN_TIMEOUTS);
-        keys.describe("extra attempts to connect, ping or query DNS; an HTTP 500 isn't retried, and `down_after` delays an outage");
+        keys.describe("extra attempts to connect, ping or query DNS; HTTP errors aren't retried, so raise `down_after` to tolerate them");
         keys.number("retries", &mut self.retries, RETRIES);
     }
 

@@ -28,9 +28,9 @@ pub(super) const PROGRAM: Program = Program {
     more: "\
 A PATTERN is a target's name (* matches any characters), or group:NAME. Times
 are in the zone of the targets' group, or else of the fleet. Each command adds
-a window, and none removes them. Without WHEN, the command lists the windows.
-The keys are title (for reports), comment, zone, and exclude=true, which leaves
-the time out of reports.
+a window. If WHEN is none, it removes the windows, and without WHEN, it lists
+them. The keys are title (for reports), comment, zone, and exclude=true, which
+leaves the time out of reports.
   maintenance laptop daily 22:00-07:00
   maintenance 'db*' Sun 02:00-04:00 exclude=true title='Weekly backup'
   maintenance group:bakery 2027-12-01T22:00 2027-12-01T23:30",

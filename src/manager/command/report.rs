@@ -40,8 +40,8 @@ pub const PROGRAM: Program = Program {
          text)",
         "--json  the same as --format json",
         "--outages  with --format csv, print a row for each outage instead of each target",
-        "--unobserved RULE  down counts time that was not measured as downtime, and ignore leaves it \
-         out of the uptime (default: ignore)",
+        "--unobserved RULE  what to do with time that was not measured: count it as down, or \
+         ignore it (default: ignore)",
         CONFIG_IN_USE,
         DATA,
     ],

@@ -43,7 +43,7 @@ pub const SILENCE: Program = Program {
     more: "A PATTERN is a target's name (* matches any characters), its address or unique title, \
            group:NAME, which includes the group's agents, or agent:NAME for a site without its \
            devices. The name of a SITE covers its internet, its agent and its devices, which \
-           status SITE lists; so does a group that only names a site. Quote wildcards in the \
+           status SITE lists. So does a group with one agent and no targets. Quote wildcards in the \
            shell: \"db*\". A new silence replaces an existing one with the same PATTERN. Without a PATTERN, the \
            command lists what is silenced.",
     positionals_max: PATTERNS_MAX,

@@ -48,8 +48,8 @@ pub(super) const PROGRAM: Program = Program {
     more: "This needs root, and systemd or OpenRC; in a container, it sets up the running manager. \
            It is safe to repeat, and keeps existing targets, \
            options, tokens and receivers. Targets are written as for add, and replace the example \
-           of a new installation. Without arguments, a new installation asks for all three, and \
-           offers hosts to ping, with which it watches your internet line. Other \
+           of a new installation. The first time, up without arguments asks for the targets, \
+           sharing and an alert URL, and offers public hosts that test your internet line. Other \
            users can see arguments, but not answers.",
     positionals_max: TARGETS_MAX,
 };

@@ -79,7 +79,7 @@ pub fn find(view: &BoardView<'_>, fleet: &Fleet) -> Vec<OpenProblem> {
 }
 
 pub(super) fn write(out: &mut Exposition, problems: &[OpenProblem], fleet: &Fleet) {
-    out.family("tcpmon_problem gauge 1 for each announced problem, or 0 if an alert about it may only continue.");
+    out.family("tcpmon_problem gauge 1 for each announced problem, or 0 while it is silenced, unknown or hidden by a worse one.");
     let groups: HashMap<&Name, &Name> =
         fleet.targets.iter().filter_map(|it| Some((&it.name, it.group.as_ref()?))).collect();
     for OpenProblem { kind, target, agent, urgency } in problems {
