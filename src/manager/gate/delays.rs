@@ -22,11 +22,11 @@ const fn hours(count: u64) -> Duration {
     minutes(60 * count)
 }
 
-/// `maintenance`: how long afterwards a job that has missed its turn may stay muted.
+/// `Maintenance`: how long afterwards a job that has missed its turn may stay muted.
 pub const MISSED_TURN: Duration = hours(1);
-/// `uncertain`: how long an outage waits for an agent's first report on the target.
+/// `Uncertain`: how long an outage waits for an agent's first report on the target.
 pub const FIRST_REPORT: Duration = seconds(15);
-/// `uncertain`: how long an outage waits while a dependency or the line may turn out to be down. With the
+/// `Uncertain`: how long an outage waits while a dependency or the line may turn out to be down. With the
 /// same `interval` as the target, a dependency needs up to one to fail, and half of another to confirm that.
 ///
 /// While a direct or indirect dependency is silenced or in maintenance, the wait begins [`GRACE`] after the
@@ -34,45 +34,45 @@ pub const FIRST_REPORT: Duration = seconds(15);
 pub fn uncertain(interval: Duration) -> Duration {
     (interval * 2).clamp(minutes(1), minutes(10))
 }
-/// `old-result`: how long an alert waits for the next result of a target with these `settings`.
+/// `OldResult`: how long an alert waits for the next result of a target with these `settings`.
 pub fn next_result(settings: &ProbeSettings) -> Duration {
     (settings.interval + settings.timeout).min(downtime::NEXT_RESULT_MAX)
 }
-/// `old-result`: how long a failure counts towards a threshold without another.
+/// `OldResult`: how long a failure counts towards a threshold without another.
 pub const FAILURE_COUNTS_FOR: Duration = INTERVAL_DEFAULT;
-/// `uncertain`: how long a past outage waits for the target's other agents after one has connected.
+/// `Uncertain`: how long a past outage waits for the target's other agents after one has connected.
 pub const OTHER_BACKLOGS: Duration = minutes(1);
-/// `grace`: how long things may take to return after what they need, and to stop before it.
+/// `Grace`: how long things may take to return after what they need, and to stop before it.
 pub const GRACE: Duration = downtime::STARTS_WITHIN;
-/// `grace`: how long a site's lost target may take to return after the agent's connection.
+/// `Grace`: how long a site's lost target may take to return after the agent's connection.
 pub const GRACE_AFTER_RECONNECT: Duration = seconds(30);
-/// `absent-vote`: how long an absent agent's vote for down or slow stands.
+/// `AbsentVote`: how long an absent agent's vote for down or slow stands.
 pub const ABSENT_VOTE: Duration = minutes(10);
-/// `partial`: how long a site must fail to reach a target that others reach.
+/// `Partial`: how long a site must fail to reach a target that others reach.
 pub const LOST_TARGET: Duration = SITE_LOSS_MIN;
-/// `partial`: how long other agents must disagree about a target, and how long its recovery may wait for a site.
+/// `Partial`: how long other agents must disagree about a target, and how long its recovery may wait for a site.
 pub const PARTIAL: Duration = minutes(10);
-/// `own-line`: how long the built-in agent may take to find that its line shares a site's symptom.
+/// `OwnLine`: how long the built-in agent may take to find that its line shares a site's symptom.
 pub const OWN_SYMPTOM: Duration = minutes(2);
-/// `own-line`: the same for mild loss, which takes longer to prove.
+/// `OwnLine`: the same for mild loss, which takes longer to prove.
 pub const OWN_MILD_LOSS: Duration = minutes(15);
-/// `reconnect`: how long an agent may take to connect after the manager has been away.
+/// `Reconnect`: how long an agent may take to connect after the manager has been away.
 pub const RECONNECT: Duration = minutes(1);
-/// `reconnect`: the same after a quick restart, in addition to the length of the stop.
+/// `Reconnect`: the same after a quick restart, in addition to the length of the stop.
 pub const RECONNECT_AFTER_RESTART: Duration = seconds(20);
-/// `new-address`: how long the sites may take to find the manager, less the receiver's wait.
+/// `NewAddress`: how long the sites may take to find the manager, less the receiver's wait.
 pub const NEW_ADDRESS: Duration = minutes(3).saturating_sub(AWAY_WAIT);
 
-/// `unsteady`: a shorter outage is a blink, and a shorter return doesn't make the next outage a repeat.
+/// `Unsteady`: a shorter outage is a blink, and a shorter return doesn't make the next outage a repeat.
 pub const BLINK: Duration = SIGNIFICANT;
-/// `unsteady`: the same as the manager sees it, because a lost connection outlasts its cause.
+/// `Unsteady`: the same as the manager sees it, because a lost connection outlasts its cause.
 pub const SEEN_BLINK: Duration = BLINK.saturating_add(AWAY_WAIT);
-/// `unsteady`: this many blinks within [`WINDOW`] make their subject unstable.
+/// `Unsteady`: this many blinks within [`WINDOW`] make their subject unstable.
 pub const BLINKS: usize = 3;
-/// `unsteady`: how long after an outage of a site the next one is a repeat. That spans a nightly
+/// `Unsteady`: how long after an outage of a site the next one is a repeat. That spans a nightly
 /// reconnection, even if its time varies or the clocks change.
 pub const SITE_REPEATS_WITHIN: Duration = hours(26);
-/// `unsteady`: other subjects have repeats after this many outages, each within [`REPEATS_WITHIN`] of the last.
+/// `Unsteady`: other subjects have repeats after this many outages, each within [`REPEATS_WITHIN`] of the last.
 pub const REPEATS_AFTER: usize = 3;
 /// `lull` too: how long such a subject must work for its notice to end.
 pub const REPEATS_WITHIN: Duration = hours(1);
@@ -80,22 +80,22 @@ pub const REPEATS_WITHIN: Duration = hours(1);
 pub fn beyond_next_try(wait: Duration, interval: Duration) -> Duration {
     wait.max(interval * 5)
 }
-/// `unsteady`: this much downtime within [`WINDOW`] is an outage.
+/// `Unsteady`: this much downtime within [`WINDOW`] is an outage.
 pub const DOWNTIME: Duration = downtime::OUTAGE_MIN;
 /// `damping` too: how long a recovery must last if its outage came as soon after another.
 pub const WINDOW: Duration = downtime::WINDOW;
-/// `damping`: how long the recovery from any other repeat must last.
+/// `Damping`: how long the recovery from any other repeat must last.
 pub const RECOVERY: Duration = seconds(90);
 /// The first relapse of this length gets a reminder, however long the earlier outages were.
 pub const LONG_RELAPSE: Duration = minutes(30);
-/// `damping`: a slow target. The time is extended to [`SLOW_TARGET_PROBES`] intervals.
+/// `Damping`: a slow target. The time is extended to [`SLOW_TARGET_PROBES`] intervals.
 pub const SLOW_TARGET: Duration = minutes(5);
 pub const SLOW_TARGET_PROBES: u32 = 6;
-/// `damping`: how long a bad certificate that has come back must be absent.
+/// `Damping`: how long a bad certificate that has come back must be absent.
 pub const RETURNED_CERTIFICATE: Duration = hours(1);
-/// `lull`: how long a poor line must be good again.
+/// `Lull`: how long a poor line must be good again.
 pub const POOR_LINE: Duration = EPISODE_PAUSE;
-/// `lull`: the same if the trouble has returned within this time. Three days span the weekend of a line
+/// `Lull`: the same if the trouble has returned within this time. Three days span the weekend of a line
 /// that is only busy on working days.
 pub const CHRONIC: Duration = hours(72);
 /// How often people may hear that a chronically poor line has become worse.

@@ -3,42 +3,40 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use crate::base::keyword::words;
 use crate::manager::silences::Cause;
 use crate::model::Wall;
 
-words! {
-    pub enum Rule {
-        Silence = "silence",
-        Maintenance = "maintenance",
-        /// No current result shows the subject's state.
-        Unconfirmed = "unconfirmed",
-        /// Something that the target depends on has failed too.
-        Dependency = "dependency",
-        /// A result that is still to come may show that the fault lies elsewhere.
-        Uncertain = "uncertain",
-        /// Devices, tunnels and name servers need time to return after what they need.
-        Grace = "grace",
-        /// The latest failure had an excuse, so the target may be back by now.
-        OldResult = "old-result",
-        /// The agents that saw the problem have no results.
-        AbsentVote = "absent-vote",
-        /// Only some agents fail to reach the target, and haven't for long.
-        Partial = "partial",
-        /// The trouble has stopped, but may well come back.
-        Damping = "damping",
-        /// Mild symptoms or short outages have paused, but not for long enough to give the all-clear.
-        Lull = "lull",
-        OutageAfter = "outage-after",
-        /// There have been outages lately, so a short one is no news.
-        Unsteady = "unsteady",
-        /// The manager's own line is, or may be, the cause of a site's problem.
-        OwnLine = "own-line",
-        /// The manager has been away, and its agents need time to reconnect.
-        Reconnect = "reconnect",
-        /// The manager may have a new address, which its agents need time to find.
-        NewAddress = "new-address",
-    }
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Rule {
+    Silence,
+    Maintenance,
+    /// No current result shows the subject's state.
+    Unconfirmed,
+    /// Something that the target depends on has failed too.
+    Dependency,
+    /// A result that is still to come may show that the fault lies elsewhere.
+    Uncertain,
+    /// Devices, tunnels and name servers need time to return after what they need.
+    Grace,
+    /// The latest failure had an excuse, so the target may be back by now.
+    OldResult,
+    /// The agents that saw the problem have no results.
+    AbsentVote,
+    /// Only some agents fail to reach the target, and haven't for long.
+    Partial,
+    /// The trouble has stopped, but may well come back.
+    Damping,
+    /// Mild symptoms or short outages have paused, but not for long enough to give the all-clear.
+    Lull,
+    OutageAfter,
+    /// There have been outages lately, so a short one is no news.
+    Unsteady,
+    /// The manager's own line is, or may be, the cause of a site's problem.
+    OwnLine,
+    /// The manager has been away, and its agents need time to reconnect.
+    Reconnect,
+    /// The manager may have a new address, which its agents need time to find.
+    NewAddress,
 }
 
 /// A rule that holds a message, and when it will stop doing so, if that is known. Only the gate can make one.
