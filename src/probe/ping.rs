@@ -138,9 +138,11 @@ fn more_informative(earlier: Option<Finding>, later: Finding) -> Finding {
 }
 
 fn rank(finding: &Finding) -> u8 {
-    match finding.failure.as_ref().map(|failure| failure.why) {
-        Some(FailureKind::Local) => 0,
-        Some(FailureKind::Timeout) => 1,
-        _ => 2,
+    match &finding.failure {
+        Some(Failure { why: FailureKind::Local, .. }) => 0,
+        // This is what `ping` prints for any IPv6 address on a host without IPv6.
+        Some(Failure { text, .. }) if text == "network is unreachable" => 1,
+        Some(Failure { why: FailureKind::Timeout, .. }) => 2,
+        _ => 3,
     }
 }

@@ -199,7 +199,10 @@ fn choose_outcome(
     // first of several equal attempts.
     let best = (0..attempts.len()).rev().max_by_key(|index| {
         let result = &attempts[*index].result;
-        (result.is_ok(), result.as_ref().err().map(ErrorClass::of))
+        let error = result.as_ref().err();
+        // A host without IPv6 has no route to any such address, which says nothing about the target.
+        let has_route = error.is_none_or(|it| it.kind() != io::ErrorKind::NetworkUnreachable);
+        (result.is_ok(), has_route, error.map(ErrorClass::of))
     });
     let attempt = attempts.swap_remove(best.expect("a race has at least one attempt"));
 
@@ -308,6 +311,18 @@ mod tests {
             let attempt = Attempt { addr: addrs[1], took: Duration::ZERO, result };
             let outcome = choose_outcome(&addrs, vec![attempt], delay, lose);
             assert_eq!(outcome.slow, is_reported.then_some((addrs[0], delay)));
+        }
+    }
+
+    #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+    #[test]
+    fn a_missing_route_does_not_hide_the_timeout_of_another_address() {
+        const ENETUNREACH: i32 = 101;
+        let addrs: [SocketAddr; 2] = ["[::1]:1", "127.0.0.1:1"].map(|it| it.parse().unwrap());
+        for (tried, expected) in [(&addrs[..], addrs[1]), (&addrs[..1], addrs[0])] {
+            let result = Err(io::Error::from_raw_os_error(ENETUNREACH));
+            let attempt = Attempt { addr: addrs[0], took: Duration::ZERO, result };
+            assert_eq!(choose_outcome(tried, vec![attempt], LONG, lose).attempt.addr, expected);
         }
     }
 
