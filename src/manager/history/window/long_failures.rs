@@ -51,9 +51,11 @@ impl<C: Statistics> HistoryWindow<C> {
         let mut undated = BTreeSet::new();
         for target in TargetNo::all(&self.layout.targets) {
             let changes = &self.timelines.target(target).changes;
-            let parents = self.layout.targets[target].parents.iter().map(|(parent, _)| *parent);
-            let rows = parents.chain([target]).flat_map(|target| self.layout.rows_of(target));
-            if changes.iter().any(|(_, state)| *state == State::Unreachable)
+            let parents = &self.layout.targets[target].parents;
+            let targets = parents.iter().map(|(parent, _)| *parent).chain([target]);
+            let rows = targets.flat_map(|target| self.layout.rows_of(target));
+            if !parents.is_empty()
+                && changes.iter().any(|(_, state)| *state == State::Unreachable)
                 && rows.clone().any(|row| self.may_have_failed_before(row, from))
             {
                 undated.extend(rows.map(|row| self.rows[row].clone()));

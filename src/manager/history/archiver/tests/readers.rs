@@ -87,6 +87,16 @@ fn check_period(data: &Data, core: &Core, expected: &Report, what: &str) {
     assert_eq!(describe_site(&provider.sites[0]), describe_site(&expected.sites[0]), "{what}");
 }
 
+/// Returns the earliest time that a reader of `period` needs. An outage that began earlier is followed
+/// back to its start, in steps that may reach eight times as far.
+fn needed_from(data: &Data, period: Span) -> Wall {
+    let from = period.from.before(DAY / 12);
+    let outages = report_at_now(data, hours(0, 102)).outages;
+    let ongoing =
+        outages.iter().filter(|it| it.from < period.from && it.until.unwrap_or(NOW) > from);
+    ongoing.map(|it| period.from.before(period.from.since(it.from) * 8)).fold(from, Wall::min)
+}
+
 /// Checks that the days outside of `period` make no difference to how much is read for it.
 fn check_reads(data: &Data, core: &Core, period: Span, what: &str) {
     let reads = || {
@@ -109,7 +119,7 @@ fn check_reads(data: &Data, core: &Core, period: Span, what: &str) {
         ]
     };
     let with_all_days = reads();
-    let needed = Day::of(period.from.before(DAY / 12))..=Day::of(period.until.after(DAY / 12));
+    let needed = Day::of(needed_from(data, period))..=Day::of(period.until.after(DAY / 12));
     let mut hidden = Vec::new();
     for dir in AGENTS.map(|(_, id)| ArchiveDir::new(data.path(), id)) {
         for day in dir.days().unwrap().into_iter().filter(|day| !needed.contains(day)) {
