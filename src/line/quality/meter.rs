@@ -449,8 +449,8 @@ impl LineMeter {
 
     /// Returns when [`LineMeter::take_samples`] has something to send.
     pub fn sample_at(&self) -> Option<Mono> {
-        if self.budget().burst_to.is_some() {
-            return Some(Mono(0));
+        if let Some((at, _)) = self.budget().next_burst {
+            return Some(at);
         }
         self.sampler.next_sample(&self.hosts, &self.symptoms).map(|(at, _)| at)
     }

@@ -5,9 +5,10 @@
 //! rate. Rechecks, sampling and traces wait for it, and regular pings never do.
 //!
 //! That slows the search for loss, so the budget only applies where it is needed. When sampling starts, a
-//! *burst* of pings shows that: a limit drops most of it, whereas a lossy line drops its usual share. A router
-//! that allows large bursts passes this test, and only drops pings once that allowance is used up. The test
-//! is therefore repeated after further losses, less and less often while its result stays the same.
+//! *burst* of pings shows that. If it loses many, a second one follows at once: a limit has no allowance
+//! left for that, whereas a lossy line lets its usual share through. A router that allows large bursts passes
+//! this test, and only drops pings once that allowance is used up. The test is therefore repeated after
+//! further losses, less and less often while its result stays the same.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -20,9 +21,10 @@ use crate::probe::hop::{HopPing, Purpose};
 const DEBT_MAX: u32 = 5;
 /// The number of pings in a burst, which passes if more than half are answered.
 const BURST_PINGS: u32 = 20;
-/// A router whose allowance is used up answers no more than this, whereas heavy loss leaves more. That
-/// decides if the budget was lifted, or if the last burst was within [`EXHAUSTED_WITHIN`].
-const EXHAUSTED_REPLIES_MAX: u32 = 6;
+/// If it hasn't passed after this long, the second one is sent.
+const REPEATED_AFTER: Duration = Duration::from_millis(500);
+/// A router whose allowance is used up answers no more of that one.
+const EXHAUSTED_REPLIES_MAX: u32 = 2;
 /// For how long before such a burst a limit may have been dropping pings.
 const EXHAUSTED_WITHIN: Duration = Duration::from_secs(60);
 /// For how long the result of a burst holds, unless losses call for another.
@@ -30,7 +32,7 @@ const VALID_FOR: Duration = Duration::from_secs(3600);
 /// The number of losses that call for one after a new result, or after this long without any.
 const LOSSES_MIN: u32 = 3;
 const CALM_AFTER: Duration = Duration::from_secs(300);
-/// That number doubles while the result stays the same. Beyond this, a lifted budget is no longer tested.
+/// That number grows while the result stays the same. Beyond this, a lifted budget is no longer tested.
 const LOSSES_MAX: u32 = 12;
 
 #[derive(Debug, Default)]
@@ -47,9 +49,12 @@ pub struct PingBudget {
     losses: u32,
     losses_max: u32,
     lost_at: Mono,
-    /// The destination of the burst that is due.
-    pub burst_to: Option<IpAddr>,
-    /// How many pings of the latest burst are still in flight, and how many were answered.
+    /// Whether a ping target has needed a retry since the latest burst.
+    has_retried: bool,
+    /// The time and the destination of the next burst, and the time of the latest.
+    pub next_burst: Option<(Mono, IpAddr)>,
+    burst_at: Mono,
+    /// How many pings of the test have no outcome yet, and how many of the latest burst were answered.
     pending: u32,
     answered: u32,
 }
@@ -57,14 +62,17 @@ pub struct PingBudget {
 impl PingBudget {
     /// Returns the earliest time for a ping that can wait, or `None` if the budget is lifted.
     pub fn free_at(&self) -> Option<Mono> {
-        let applies = if self.pending > 0 { !self.has_passed() } else { self.is_limited? };
+        let may_be_limited = self.next_burst.is_some() || self.answered <= EXHAUSTED_REPLIES_MAX;
+        let applies = if self.pending > 0 { may_be_limited } else { self.is_limited? };
         applies.then_some(self.paid_until)
     }
 
     /// Like [`PingBudget::free_at`], for rechecks. They also wait between a loss and its burst, or they
-    /// would use up a router's allowance during a short cut, and the targets would fail after it.
+    /// would use up a router's allowance during a short cut, and the targets would fail after it. As a
+    /// large allowance passes a burst, they wait for the next one too if a ping target has lost a request.
     pub fn recheck_at(&self) -> Option<Mono> {
-        if self.is_untested() { Some(self.paid_until) } else { self.free_at() }
+        let awaits_test = self.has_retried && self.losses > 0 && self.losses_max <= LOSSES_MAX;
+        if awaits_test || self.is_untested() { Some(self.paid_until) } else { self.free_at() }
     }
 
     /// Returns whether there have been losses, and no burst shortly before.
@@ -74,6 +82,7 @@ impl PingBudget {
     }
 
     pub fn charge(&mut self, pings: u32, now: Mono) {
+        self.has_retried |= pings > 1;
         // The margin keeps rounding errors from leaving no room at all.
         let cost = Duration::from_secs(1) / (self.regular_rate + 1.01) as u32;
         self.paid_until =
@@ -95,20 +104,28 @@ impl PingBudget {
         let is_settled = self.is_limited == Some(false) && self.losses_max > LOSSES_MAX;
         let is_in_doubt = !is_settled && self.losses >= self.losses_max.max(LOSSES_MIN);
         if self.pending == 0 && (self.is_untested() || is_in_doubt) {
-            self.burst_to = Some(ip);
+            self.next_burst = Some((Mono(0), ip));
         }
     }
 
     /// Returns the pings of the burst that is due, if any.
     pub(super) fn take_burst(&mut self, now: Mono) -> Option<Vec<HopPing>> {
-        let ping = HopPing::direct(self.burst_to.take()?, Purpose::Burst, now);
-        self.pending = BURST_PINGS;
+        let (_, ip) = self.next_burst.take_if(|(at, _)| *at <= now)?;
+        if self.pending == 0 {
+            self.pending = 2 * BURST_PINGS;
+            self.next_burst = Some((now.after(REPEATED_AFTER), ip));
+        } else if self.answered == 0 {
+            // Either the first burst shows enough, or the line is too slow to take another.
+            self.pending -= BURST_PINGS;
+            return None;
+        }
         self.answered = 0;
-        Some(vec![ping; BURST_PINGS as usize])
+        self.burst_at = now;
+        Some(vec![HopPing::direct(ip, Purpose::Burst, now); BURST_PINGS as usize])
     }
 
-    /// Records the outcome of a ping of the burst that was `sent` then. If that ends a burst which has not
-    /// passed, returns since when a limit may have caused the losses.
+    /// Records the outcome of a ping of a burst that was `sent` then. If that ends a test which shows a
+    /// limit, returns since when this may have caused the losses.
     pub(super) fn record_burst(
         &mut self,
         is_answered: bool,
@@ -116,27 +133,28 @@ impl PingBudget {
         now: Mono,
     ) -> Option<Mono> {
         self.pending -= 1;
-        self.answered += u32::from(is_answered);
+        self.answered += u32::from(is_answered && sent >= self.burst_at);
+        if 2 * self.answered > BURST_PINGS && self.next_burst.take().is_some() {
+            self.pending -= BURST_PINGS;
+        }
         if self.pending > 0 {
             return None;
         }
-        let was_lifted = self.is_limited == Some(false);
-        let exhausted_from = sent.before(EXHAUSTED_WITHIN);
-        let is_limited = if was_lifted || self.tested_at > exhausted_from {
-            self.answered <= EXHAUSTED_REPLIES_MAX
+        let is_limited = self.answered <= EXHAUSTED_REPLIES_MAX;
+        let previous = self.is_limited.replace(is_limited);
+        let dropped_from = if previous == Some(false) {
+            self.tested_at.max(sent.before(EXHAUSTED_WITHIN))
         } else {
-            !self.has_passed()
+            sent.before(REPEATED_AFTER)
         };
-        let dropped_from =
-            if was_lifted && is_limited { self.tested_at.max(exhausted_from) } else { sent };
-        let is_repeated = self.is_limited.replace(is_limited) == Some(is_limited);
-        self.losses_max = if is_repeated { self.losses_max.saturating_mul(2) } else { LOSSES_MIN };
+        // Behind a limit, each test displaces the pings that would prove a real loss.
+        let factor = if is_limited { 8 } else { 2 };
+        let is_repeated = previous == Some(is_limited);
+        self.losses_max =
+            if is_repeated { self.losses_max.saturating_mul(factor) } else { LOSSES_MIN };
         self.losses = 0;
+        self.has_retried = false;
         self.tested_at = now;
-        (!self.has_passed()).then_some(dropped_from)
-    }
-
-    fn has_passed(&self) -> bool {
-        2 * self.answered > BURST_PINGS
+        is_limited.then_some(dropped_from)
     }
 }

@@ -119,9 +119,15 @@ fn dead_targets_behind_a_limit_are_announced_in_time_and_nothing_else_is() {
 fn cuts_and_loss_are_announced_in_time_at_sites_with_ping_targets() {
     let mut faults = Vec::new();
     for beacons in [SITES[0], SITES[2], SITES[4]] {
-        for (burst, percent, within_s) in
-            [(None, 100, 120), (None, 30, 300), (None, 15, 900), (Some(5), 100, 120)]
-        {
+        for (burst, percent, within_s) in [
+            (None, 100, 120),
+            (None, 75, 300),
+            (None, 60, 300),
+            (None, 45, 300),
+            (None, 30, 300),
+            (None, 15, 900),
+            (Some(5), 100, 120),
+        ] {
             faults.extend(find_faults(beacons, burst, |site, seed| {
                 let rng = std::cell::RefCell::new(SeededRng::new(seed));
                 let line = |_| (rng.borrow_mut().below(100) >= percent).then_some(20);
@@ -129,10 +135,30 @@ fn cuts_and_loss_are_announced_in_time_at_sites_with_ping_targets() {
                 eprintln!("{beacons:?}, burst {burst:?}, {percent} % loss: {seconds} s");
                 let is_target =
                     |told: &site::Told| matches!(told.event.subject, Subject::Target(_));
-                let is_right = seconds <= within_s && !site.told.iter().any(is_target);
+                // With this much loss, a target can miss six probes in a row by chance.
+                let may_blame = (60..100).contains(&percent);
+                let is_right =
+                    seconds <= within_s && (may_blame || !site.told.iter().any(is_target));
                 (!is_right).then(|| format!("{percent} %, {seconds} s: {:?}", site.texts("phone")))
             }));
         }
+    }
+    assert!(faults.is_empty(), "{faults:#?}");
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn loss_behind_a_limit_ends_when_the_line_recovers() {
+    let mut faults = Vec::new();
+    for (burst, percent) in [(5, 30), (5, 60), (50, 30)] {
+        faults.extend(find_faults(SIX, Some(burst), |site, seed| {
+            let rng = std::cell::RefCell::new(SeededRng::new(seed));
+            site.run(15 * MINUTE, &|_| (rng.borrow_mut().below(100) >= percent).then_some(20));
+            site.run(25 * MINUTE, &clean);
+            let periods = site.degraded_periods();
+            let has_ended = periods.iter().all(|period| second_of(period.until) < 27 * MINUTE);
+            (!has_ended).then(|| format!("{percent} %: {periods:?}"))
+        }));
     }
     assert!(faults.is_empty(), "{faults:#?}");
 }
