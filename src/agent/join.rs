@@ -173,7 +173,7 @@ fn explain_connect_failure(error: &Error, dir: &Path, invitation: &Invitation) -
             "from the manager's own network, a public address works only if the router has NAT loopback: \
              repeat this command in another network, or else invite with the manager's LAN address, join, \
              and write {manager} into {} before you move this host",
-            files::display_path(&dir.join(joined::ADDRESS_FILE))
+            Path::new(&files::display_path(dir)).join(joined::ADDRESS_FILE).display()
         )
     };
     Error::new(format!(
