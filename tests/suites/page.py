@@ -640,7 +640,8 @@ def test_against_fresh_loads(browser):
     tabs = {}
     for host, path in (("operator", ""), ("operator", "?state=down"), ("operator", "target/t0"), ("operator", "site/local"),
                        ("public", ""), ("public", "?q=t1"), ("shop", ""), ("shop", "target/t0")):
-        tab = tabs[f"{host}: /{path}"] = browser.on("POST", "/window/new", type="tab")["handle"]
+        # A hidden tab wouldn't follow the stream of changes, but reconnect for each update.
+        tab = tabs[f"{host}: /{path}"] = browser.on("POST", "/window/new", type="window")["handle"]
         browser.on("POST", "/window", handle=tab)
         browser.go(f"http://{host}.test:{port}/{path}")
         browser.js("window.same = true")
@@ -665,8 +666,111 @@ def test_against_fresh_loads(browser):
     scene.stop()
 
 
+def test_phone_rows(browser, scene):
+    browser.looks(375, "light")
+    browser.go(f"http://{scene.base}/")
+    covering = browser.js("return document.elementFromPoint(arguments[0].x, arguments[0].y).outerHTML", browser.middle("#t-nas a"))
+    check("on a phone, nothing covers the name of a healthy target", covering.startswith("<a "), covering)
+
+
+def test_phone_locations(browser, base):
+    """Gives a location of a target that is down a name that wraps."""
+    browser.looks(360, "light")
+    browser.go(f"http://{base}/target/nobody")
+    text, bars = browser.js("""const row = document.querySelector('#location-0'), range = new Range();
+        row.firstChild.textContent = "From the manager's site in the attic";
+        range.selectNodeContents(row.firstChild);
+        return [range.getBoundingClientRect().bottom, row.querySelector('.strip').getBoundingClientRect().top]""")
+    check("on a phone, the bars stand below the name of a location", text <= bars, (text, bars))
+
+
+def test_hidden_tabs(browser):
+    """Opens more tabs than the browser has connections to one server, and watches the first without showing it."""
+    scene = Scene("tabs", {"web": None})
+    first_tab = browser.on("GET", "/window")
+    browser.go(f"http://{scene.base}/")
+    browser.js("""const channel = new BroadcastChannel('tab');
+        setInterval(() => channel.postMessage([document.hidden, document.title, document.querySelector('[rel=icon]').href]), 200)""")
+    browser.on("POST", "/timeouts", pageLoad=PATIENCE_S * 1000)
+    tabs = []
+    for _ in range(7):
+        tabs.append(browser.on("POST", "/window/new", type="tab")["handle"])
+        browser.on("POST", "/window", handle=tabs[-1])
+        browser.go(f"http://{scene.base}/")
+    check("an eighth tab loads", browser.text("h2") == "The target is up", browser.text("h2"))
+    browser.js("window.seen = []; window.channel = new BroadcastChannel('tab'); channel.onmessage = (event) => seen.push(event.data)")
+    latest = lambda: until("the first tab reports", lambda: browser.js("return seen.at(-1)"))
+    icons = {latest()[2]}
+    scene.toggle("web")
+    shows("a hidden tab's title follows the state", lambda: latest()[:2], [True, "web is down · Scene"])
+    icons.add(latest()[2])
+    check("it isn't stale between its updates", "Not live" not in browser.js("return seen.join()"))
+    scene.stop()
+    shows("it shows staleness", lambda: latest()[1].startswith("Not live since"), True)
+    check("its icon follows too", len(icons | {latest()[2]}) == 3, icons)
+    scene.start()
+    shows("it is live again with the manager", lambda: latest()[:2], [True, "web is down · Scene"])
+    for tab in tabs:
+        browser.on("POST", "/window", handle=tab)
+        browser.on("DELETE", "/window")
+    browser.on("POST", "/window", handle=first_tab)
+    wait_for_updates(browser)
+    check("a tab that is shown again stays connected", browser.js("return updates.readyState === EventSource.OPEN"))
+    scene.stop()
+
+
+def wait_for_updates(browser):
+    for _ in range(2):
+        before = browser.js("return updatedAt")
+        until("an update arrives", lambda: browser.js("return updatedAt") != before)
+
+
+def test_unfolding(browser):
+    """Lets targets fail in the folded groups of a long list."""
+    scene = Scene("wall", {f"t{number}": ["shop", "office"][number % 2] for number in range(50)})
+    is_shown = lambda name: browser.js("return document.getElementById(arguments[0]).checkVisibility()", f"t-{name}")
+
+    def fail(name):
+        scene.toggle(name)
+        until(f"the page has the failure of {name}", lambda: browser.rows()[name] == "down")
+        wait_for_updates(browser)
+
+    browser.looks(1280, "light")
+    browser.go(f"http://{scene.base}/")
+    check("healthy groups are folded", not is_shown("t0") and not is_shown("t1"))
+    browser.js("document.querySelector('footer a').focus()")
+    fail("t0")
+    check("a group stays folded above the focus", not is_shown("t0"))
+    browser.js("document.activeElement.blur()")
+    shows("it unfolds when the user has left", lambda: is_shown("t0"), True)
+    check("the healthy group stays folded", not is_shown("t1"))
+    browser.js("document.querySelector('#g-shop').click()")
+    fail("t2")
+    check("a group that the user has folded stays so", not is_shown("t2"))
+
+    browser.go(f"http://{scene.base}/")
+    check("the healthy targets of a failing group are folded", not is_shown("t4"))
+    fail("t4")
+    check("a failure among them is unfolded", is_shown("t4"))
+    scene.stop()
+
+
+def test_failed_silence(browser):
+    scene = Scene("failed", {"web": None}, "--http-token-file", "TOKEN")
+    browser.go(f"http://any:{TOKEN}@{scene.base}/target/web")
+    scene.stop()
+    browser.js("document.querySelector('[data-for]').click()")
+    until("the page is stale", lambda: browser.text(".live").startswith("Not live"))
+    outcome = lambda: browser.text("#silence-outcome")
+    check("a failed request is reported while the manager is away", outcome() == "Not done: Failed to fetch", outcome())
+    scene.start()
+    shows("the report goes when the manager is back", outcome, "")
+    scene.stop()
+
+
 def test_open_page(browser):
     scene = Scene("open", dict.fromkeys(["attic", "camera", "nas", "printer", "till", "web"]))
+    test_phone_rows(browser, scene)
     test_user_is_undisturbed(browser, scene)
     test_filtered_list(browser, scene)
     test_tab_and_restart(browser, scene)
@@ -674,6 +778,9 @@ def test_open_page(browser):
     test_back(browser, scene)
     scene.stop()
     test_dead_ends(browser)
+    test_hidden_tabs(browser)
+    test_unfolding(browser)
+    test_failed_silence(browser)
     test_against_fresh_loads(browser)
 
 
@@ -862,6 +969,7 @@ def main():
     browser = Browser()
     test_layout(browser, base, AXE.read_text())
     test_phone_layout(browser, base)
+    test_phone_locations(browser, base)
     test_changes(browser, base, flaky)
     test_without_script(browser, base)
     test_log_and_requests(browser, base)

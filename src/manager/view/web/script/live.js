@@ -5,6 +5,8 @@ const LOST_AFTER_S = 8;
 const RECONNECT_AFTER_MS = 3000;
 /** For how long a pressed button holds updates back, because they could move its link away. */
 const PRESS_MAX_S = 5;
+/** A hidden tab disconnects for this long after each update: all tabs share six connections. */
+const HIDDEN_PAUSE_S = 10;
 
 let updates;
 /** The IDs of the held rows that the stream was asked to include. */
@@ -14,6 +16,8 @@ const pending = new Map();
 let connectedAt = 0;
 let updatedAt = Date.now();
 let isLost = false;
+let pauseS = 0;
+let pauseTimer;
 
 function ageInSeconds() {
 	return Math.floor((Date.now() - updatedAt) / 1000);
@@ -39,7 +43,18 @@ function applyUpdate(event) {
 	else pending.forEach(renderPart);
 	if (pending.size > 0) findAll(FOLD).forEach(updateFold);
 	pending.clear();
+	unfoldFailures();
+	pauseIfHidden();
 	updateHeldRows();
+	dispatchEvent(new Event("updated"));
+}
+
+function pauseIfHidden() {
+	pauseS = document.hidden ? HIDDEN_PAUSE_S : 0;
+	if (!document.hidden) return;
+	updates.close();
+	// In a hidden tab, a repeating timer may run only once a minute, but a single one is on time.
+	pauseTimer = setTimeout(connect, pauseS * 1000);
 }
 
 /** Shows the current state of the held rows. The manager sends that only on request. */
@@ -83,6 +98,7 @@ function showLost() {
 }
 
 function connect() {
+	clearTimeout(pauseTimer);
 	connectedAt = Date.now();
 	requestedRows = heldRows.map((row) => row.id);
 	const query = new URLSearchParams(location.search);
@@ -96,7 +112,7 @@ function connect() {
 }
 
 function checkConnection() {
-	if (ageInSeconds() < LOST_AFTER_S) {
+	if (ageInSeconds() < pauseS + LOST_AFTER_S) {
 		showLabel("up", `Live · ${ageInSeconds()} s ago`);
 		return;
 	}
@@ -106,3 +122,4 @@ function checkConnection() {
 
 connect();
 setInterval(checkConnection, 1000);
+addEventListener("visibilitychange", () => document.hidden || connect());

@@ -1,6 +1,7 @@
 // Shows the parts of the page that the manager has sent.
 
 const OUTLINE = "";
+const CLOSED = "details:not([open])";
 const DOWN_NAMES_MAX = 3;
 const TAG = /<[^>]*>/;
 const PATH_DATA = / d="[^"]*"/g;
@@ -10,6 +11,10 @@ const loadedVersion = document.body.dataset.version;
 const parts = new Map();
 /** The query for which the rows were sorted and folded. */
 let layoutQuery = location.search;
+/** The IDs of the rows that a reload would show unfolded. */
+let unfoldedRows = [];
+/** The summaries that the user has clicked. Their folding is left to the user. */
+const clickedSummaries = new WeakSet();
 
 function parseElement(markup) {
 	return Object.assign(document.createElement("template"), { innerHTML: markup }).content
@@ -33,6 +38,7 @@ function renderDocument() {
 		for (const list of findAll("main > .card, .sites")) list.remove();
 	}
 	layoutQuery = location.search;
+	unfoldedRows = findAll(`:is(${ROW}):not(${CLOSED} *)`, fresh).map(idOf);
 
 	heldRows.length = 0;
 	morphWithFocus(document.body, fresh.body);
@@ -111,3 +117,24 @@ function updateFold(fold) {
 	}
 	morph(title, fresh);
 }
+
+/** Returns whether the user is on something that moves when an element grows. */
+function isUserBelow(element) {
+	if (element === document.body) return false;
+	const next = element.nextElementSibling;
+	return next ? isUserOn(next) || isUserBelow(next) : isUserBelow(element.parentNode);
+}
+
+/** Opens the folds that hide a failure which a reload would show. */
+function unfoldFailures() {
+	for (const fold of findAll(CLOSED)) {
+		const hidesFailure = findAll(".down, .slow", fold).some((row) => unfoldedRows.includes(row.id));
+		if (!hidesFailure || clickedSummaries.has(fold.firstChild)) continue;
+		if (!isUserOn(fold) && !isUserBelow(fold)) fold.open = true;
+	}
+}
+
+addEventListener("click", (event) => {
+	const summary = event.target.closest("summary");
+	if (summary) clickedSummaries.add(summary);
+});

@@ -1,7 +1,7 @@
 // Sets and ends silences. A control's data-for is a duration, "up", or empty to end the silence.
 
-/** How long a success is reported. After that, the page shows the silence for as long as it lasts. */
-const SUCCESS_SHOWN_MS = 3000;
+/** How long an outcome remains after the next update, which shows whether there is a silence. */
+const OUTCOME_SHOWN_MS = 3000;
 
 function requestSilence(target, duration) {
 	const url = resolveUrl(`${findOne("h1 a").getAttribute("href")}api/v1/silences`);
@@ -25,7 +25,15 @@ function describeRefusal(response) {
 	if (response.status === 401) return "Not done: log in again";
 	// A proxy may respond with its own error page.
 	const isPlainText = response.headers.get("Content-Type")?.includes("plain");
-	return isPlainText ? response.text() : `Not done: HTTP ${response.status}`;
+	if (!isPlainText) throw new Error(`HTTP ${response.status}`);
+	return response.text();
+}
+
+function showUntilUpdated(outcome, message) {
+	const text = new Text(message);
+	outcome.replaceChildren(text);
+	const removeSoon = () => setTimeout(() => text.remove(), OUTCOME_SHOWN_MS);
+	addEventListener("updated", removeSoon, { once: true });
 }
 
 async function handleSilenceClick(event) {
@@ -37,11 +45,10 @@ async function handleSilenceClick(event) {
 	try {
 		outcome.textContent = "";
 		const response = await requestSilence(target, control.dataset.for);
-		const text = new Text(response.ok ? describeSuccess(control) : await describeRefusal(response));
-		outcome.replaceChildren(text);
-		if (response.ok) setTimeout(() => text.remove(), SUCCESS_SHOWN_MS);
+		if (response.ok) showUntilUpdated(outcome, describeSuccess(control));
+		else outcome.textContent = await describeRefusal(response);
 	} catch (error) {
-		outcome.textContent = `Not done: ${error.message}`;
+		showUntilUpdated(outcome, `Not done: ${error.message}`);
 	}
 }
 
