@@ -60,7 +60,8 @@ impl Board {
     /// Returns when the outage of `target` that counts `since` that time began for `audience`.
     pub fn visible_start(&self, target: TargetNo, since: Wall, audience: &Selection) -> Wall {
         let dependencies = self.rows.layout().ancestors(target);
-        if dependencies.iter().any(|it| audience.has_target(&self.targets[*it].name)) {
+        let is_visible = |it: &TargetNo| audience.has_target(&self.targets[*it].name);
+        if dependencies.is_empty() || dependencies.iter().any(is_visible) {
             return since;
         }
         failed_since(&self.rows.target_timeline(target).changes, since)

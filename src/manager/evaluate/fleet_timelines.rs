@@ -21,9 +21,12 @@ use super::layout::{AgentNo, FleetLayout, RowNo, TargetLayout, TargetNo};
 use super::own_address::Voter;
 use super::quorum::target_state;
 use super::site::SiteContext;
-use super::suppression::{Excused, Suppression, merged, suppress, suppressions, while_needed};
-use super::timeline::{StateChange, Timeline, periods_in, restrict};
+use super::suppression::{
+    Excused, Suppression, end_of_gap, merged, suppress, suppressions, while_needed,
+};
+use super::timeline::{StateChange, Timeline, overlay, periods_in, restrict};
 use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
 use crate::model::{DownWhen, Rules, Versioned, Wall};
 
 /// The per-agent and overall timelines of the targets in a [`FleetLayout`].
@@ -45,6 +48,8 @@ pub struct FleetTimelines {
     voters: BTreeMap<RowNo, Voter>,
     /// See [`FleetTimelines::causes_before_edit`].
     former_causes: BTreeMap<RowNo, Vec<Suppression>>,
+    /// See [`FleetTimelines::set_before_pause`].
+    before_pause: BTreeMap<RowNo, Timeline>,
     /// The rows whose ongoing outage is excused by a fault of their site.
     excused: BTreeSet<RowNo>,
     /// The rows whose ongoing failure has or had another cause, each with the end of its grace.
@@ -105,6 +110,13 @@ impl FleetTimelines {
         if !causes.is_empty() {
             self.former_causes.insert(row, causes.to_vec());
         }
+    }
+
+    /// Sets what `row` measured before its latest pause, if its timeline lacks that. Only its dependants use it.
+    pub fn set_before_pause(&mut self, layout: &FleetLayout, row: RowNo, timeline: Timeline) {
+        self.before_pause.insert(row, timeline);
+        let children = &layout.targets[layout.target_of(row)].children;
+        self.dirty_ranks.extend(children.iter().map(|child| layout.targets[*child].rank));
     }
 
     /// Returns the outages up to `now` that excuse `row`, if any may rest on the rows that an edit has `dropped`.
@@ -412,17 +424,37 @@ impl FleetTimelines {
         let mut causes = self.former_causes.get(&row).cloned().unwrap_or_default();
         for &(parent, era) in &target.parents {
             let TargetLayout { rules, paused, .. } = &layout.targets[parent];
-            let mut outages = suppressions(&self.targets[parent], |at| rules.at(at).interval);
+            let seen = self.across_pause(layout, parent);
+            let mut outages = suppressions(&seen, |at| rules.at(at).interval);
             // A heartbeat counts as up until its deadline, which shows nothing about its dependency.
             if target.uses_network {
                 outages = while_needed(&outages, timeline, &target.rules);
             }
             // An outage counts only while the dependency was configured, and not paused.
-            for period in paused.complement().within(era) {
+            let periods = Spans::new(paused.complement().within(era).collect());
+            let first = causes.len();
+            for period in periods.iter() {
                 causes.extend(outages.iter().filter_map(|outage| outage.within(period)));
             }
+            let changes = restrict(Cow::Borrowed(&seen.changes), &periods);
+            let gaps = causes[first..].iter().filter_map(|it| end_of_gap(it.span, &changes, rules));
+            causes.extend(Vec::from_iter(gaps));
         }
         merged(causes)
+    }
+
+    /// Returns the timeline of `target`, including what was measured before its latest pause.
+    fn across_pause(&self, layout: &FleetLayout, target: TargetNo) -> Cow<'_, Timeline> {
+        let TargetLayout { rules, paused, .. } = &layout.targets[target];
+        let timeline = &self.targets[target];
+        let rows =
+            Vec::from_iter(layout.rows_of(target).filter_map(|row| self.before_pause.get(&row)));
+        let Some(pause) = paused.iter().next_back().filter(|_| !rows.is_empty()) else {
+            return Cow::Borrowed(timeline);
+        };
+        let earlier = Spans::new(vec![Span { from: Wall(0), ..pause }]);
+        let changes = overlay(&timeline.changes, &combine_rows(rules, &rows).changes, &earlier);
+        Cow::Owned(Timeline { changes: changes.into(), ..Timeline::default() })
     }
 }
 

@@ -23,9 +23,9 @@
 
 use std::time::Duration;
 
-use super::downtime::{STARTS_WITHIN, deadline, grace_end};
+use super::downtime::{STARTS_WITHIN, WINDOW, deadline, grace_end};
 use super::health::State;
-use super::timeline::{StateChange, Timeline, periods_in};
+use super::timeline::{StateChange, Timeline, periods, periods_in};
 use crate::base::sort::CompactSort;
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
@@ -126,6 +126,32 @@ pub(super) fn while_needed(
     needed
 }
 
+/// The length of the cause that [`end_of_gap`] returns, by which it is told from an outage.
+const GAP_END: Duration = Duration::from_millis(1);
+
+/// If a dependency's results stop during its `outage`, as in a pause, marks the moment at which its `changes`
+/// resume. It may have been down until then, so the gap doesn't use up its dependants' grace.
+///
+/// The outage can't simply be extended, because a target may have been announced during the gap.
+pub(super) fn end_of_gap(
+    outage: Span,
+    changes: &[StateChange],
+    rules: &Versioned<Rules>,
+) -> Option<Suppression> {
+    let gap = changes.partition_point(|(at, _)| *at <= outage.until).saturating_sub(1);
+    let (resumed, _) = periods(&changes[gap..]).find(|(span, state)| match state {
+        State::Stale => false,
+        // The first results take a while to be confirmed.
+        State::Unknown => span.is_ongoing(),
+        _ => true,
+    })?;
+    let until = resumed.from;
+    let last_answer = until.before(rules.at(until).interval);
+    let span = Span { from: until.before(GAP_END), until };
+    (outage.until < until && until.since(outage.until) < WINDOW)
+        .then_some(Suppression { last_answer, span })
+}
+
 /// The state changes of a timeline in which the failures that have another cause are replaced.
 pub(super) struct Excused {
     pub changes: Vec<StateChange>,
@@ -161,10 +187,11 @@ pub(super) fn suppress(
         }
 
         let mut covered = covered_by(causes, period, answered_at, now);
-        let Some((&first, later)) = covered.split_first() else { continue };
-        let later = later.iter().map(|span| (*span, false));
+        let Some(&first) = covered.first() else { continue };
+        let later = suspensions(&covered);
+        covered.retain(|span| span.length() > GAP_END);
         let deadline = deadline(period, timeline, interval, now, &|grace| {
-            grace_end(first.until, later.clone(), grace)
+            grace_end(first.until, later.iter().copied(), grace)
         });
         until = (period.until > now).then_some(deadline);
         if period.until <= deadline || now < deadline {
@@ -182,6 +209,18 @@ pub(super) fn suppress(
     Excused { changes, until }
 }
 
+/// Returns the cuts that suspend the grace after the first of the `covered` periods, in the form that
+/// [`grace_end`] takes. A gap in the dependency's results is one of them, unless it has outlasted the grace.
+fn suspensions(covered: &[Span]) -> Vec<(Span, bool)> {
+    let mut cuts = Vec::new();
+    for (previous, &next) in covered.iter().zip(&covered[1..]) {
+        let is_bridged = next.length() == GAP_END
+            && next.until <= grace_end(covered[0].until, cuts.iter().copied(), STARTS_WITHIN);
+        cuts.push((if is_bridged { Span { from: previous.until, ..next } } else { next }, false));
+    }
+    cuts
+}
+
 /// Returns the periods of the `causes` that concern a target's `failure`, and have begun by `now`. The first may
 /// have ended shortly before the failure was seen, if that is after the target last answered.
 fn covered_by(causes: &[Suppression], failure: Span, answered_at: Wall, now: Wall) -> Vec<Span> {
@@ -194,6 +233,9 @@ fn covered_by(causes: &[Suppression], failure: Span, answered_at: Wall, now: Wal
             // The cause was probably down already, and its next probe just hadn't run yet.
             span.from = span.from.min(failure.from);
             covered.clear();
+        } else if covered.is_empty() && span.length() == GAP_END {
+            // The failure began during the gap, and has counted since.
+            continue;
         }
         if span.from >= failure.until || span.from > now {
             break;

@@ -103,6 +103,8 @@ pub struct LiveRow {
     pub overtaking_streak: Option<Span>,
     /// The outages of dependencies and anchors whose rows an edit has dropped.
     pub former_causes: Vec<Suppression>,
+    /// The timeline up to the target's latest pause, which may still explain the failures of its dependants.
+    pub before_pause: Option<Box<RowTimeline>>,
     /// The address of the most recent result, if the target has another one now.
     former_address: Option<Box<HostPort>>,
     /// The most recent result, unless it is from a former address.
@@ -176,7 +178,7 @@ pub enum Role {
     NamedSite,
 }
 
-times!(LiveRow: timeline, present, backlog_from, overtaking_streak, former_causes,
+times!(LiveRow: timeline, present, backlog_from, overtaking_streak, former_causes, before_pause,
     last_run, last_seen, last_success_at, created_at,
     last_failure_at, failure_streaks, last_slow_at, started_at, usable_at, resumed_at, trust, own_address, reached_at, wrong_answers,
     reported_failures;
@@ -289,6 +291,17 @@ impl LiveRow {
                 if self.own_address.apply_note(note) {
                     self.mark_changed();
                 }
+            }
+            RowUpdate::Timeline(record, _) if self.ignores(at) => {
+                let earlier = self.before_pause.get_or_insert_with(|| {
+                    let mut timeline =
+                        RowTimeline::new(Span::ALL, self.timeline.rules.clone(), None);
+                    timeline.interval = self.timeline.interval;
+                    Box::new(timeline)
+                });
+                earlier.apply_record(at.min(now), record);
+                earlier.keep_latest(CHANGES_MAX);
+                self.mark_changed();
             }
             _ if self.ignores(at) => {}
             RowUpdate::Timeline(record, sample) => {

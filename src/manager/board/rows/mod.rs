@@ -111,6 +111,10 @@ impl Rows {
                         if let Some(old) = old_index.and_then(|index| old_rows[*index].as_mut()) {
                             row.trust = old.trust;
                             row.reached_at = old.reached_at;
+                            row.before_pause = match old.timeline.decided() {
+                                Some(_) => Some(Box::new(old.timeline.clone())),
+                                None => old.before_pause.take(),
+                            };
                             row.own_address = std::mem::take(&mut old.own_address);
                         }
                         row
@@ -262,6 +266,10 @@ impl Rows {
                     Voter::new(&row.agent, &timeline, row.own_address.periods(), row.reached_at);
                 self.timelines.set_voter(row_no, voter);
                 self.timelines.set_former_causes(row_no, &row.former_causes);
+                if let Some(mut earlier) = row.before_pause.as_deref().cloned() {
+                    earlier.mark_stale(Wall::LAST);
+                    self.timelines.set_before_pause(&self.layout, row_no, earlier.finish());
+                }
                 self.timelines.set_row(&self.layout, row_no, timeline);
                 self.timelines.set_resolved(row_no, row.resolved);
             }

@@ -467,3 +467,78 @@ fn a_brief_pause_of_a_failed_dependency_blames_nobody() {
     assert_eq!(rack.finish(), []);
     assert_eq!(rack.play.board.timeline(&name("web")).unwrap().outages(), []);
 }
+
+#[test]
+fn a_pause_of_a_failed_dependency_uses_up_none_of_the_two_minutes() {
+    // The dependency returns after the pause or during it, and the target may be paused with it.
+    for (interval_s, back, due) in [(10, 650, 782), (10, 580, 732), (300, 900, 1_052)] {
+        for paused in [1..2, 1..3] {
+            for (until, expected) in [(due - 40, &[][..]), (FOR_EVER, &["down"])] {
+                let mut rack =
+                    Rack::new(interval_s, ALL, &[("vm", 300..back), ("web", 300..until)]);
+                for (second, is_paused) in [(500, true), (600, false)] {
+                    rack.edit(second, |fleet| {
+                        fleet.targets[paused.clone()]
+                            .iter_mut()
+                            .for_each(|it| it.paused = is_paused);
+                    });
+                }
+                rack.run_until(due + 2);
+                let what = format!("{interval_s} {back} {paused:?} {until}");
+                let outages = rack.play.board.timeline(&name("web")).unwrap().outages();
+                assert_eq!(outages.len(), expected.len(), "{what}");
+                assert_eq!(rack.kinds(), expected, "{what}");
+            }
+        }
+    }
+}
+
+#[test]
+fn repeated_pauses_of_a_dependency_hide_no_dead_target() {
+    // The dependency is back for good, or fails before each pause.
+    for count in [1, 10] {
+        let starts = (300..1400).step_by(110);
+        let mut faults = vec![("web", 300..FOR_EVER)];
+        faults.extend(starts.clone().take(count).map(|from| ("vm", from..from + 50)));
+        let mut rack = Rack::new(10, ALL, &faults);
+        for from in starts {
+            rack.edit(from + 40, |fleet| fleet.targets[1].paused = true);
+            rack.edit(from + 60, |fleet| fleet.targets[1].paused = false);
+        }
+        let told = rack.finish();
+        assert!(matches!(told[..], [(..800, EventKind::Down)]), "{count}: {told:?}");
+    }
+}
+
+#[test]
+fn the_removal_of_a_dependency_does_not_lengthen_the_outage_of_its_dependant() {
+    for (wait_s, expected) in
+        [(0, "web up at a after 2 min 44 s"), (60, "web was down for 2 min 44 s")]
+    {
+        let mut rack = Rack::new(10, ALL, &[("vm", 300..FOR_EVER), ("web", 300..660)]);
+        rack.receiver.rule.group_wait = Duration::from_secs(wait_s);
+        rack.edit(498, |fleet| fleet.targets[2].depends_on.clear());
+        rack.edit(502, |fleet| drop(fleet.targets.remove(1)));
+        rack.finish();
+        let text = rack.texts().pop().unwrap();
+        assert!(text.starts_with(expected), "{:?}", rack.texts());
+    }
+}
+
+#[test]
+fn results_that_arrive_after_the_pause_of_a_dependency_still_explain_the_past() {
+    for (interval_s, stopped_at) in [(10, 200), (10, 400), (300, 200), (300, 400)] {
+        for (until, expected) in [(690, &[][..]), (FOR_EVER, &["down"])] {
+            let mut rack = Rack::new(interval_s, ALL, &[("vm", 300..600), ("web", 300..until)]);
+            rack.run_until(stopped_at);
+            // The agent is out of contact, and goes on probing.
+            (stopped_at..800).step_by(2).for_each(|second| rack.probe(second));
+            rack.second = 800;
+            rack.edit(800, |fleet| fleet.targets[1].paused = true);
+            rack.stop_until(802);
+            assert_eq!(rack.kinds(), expected, "at {interval_s} s from {stopped_at}");
+            let outages = rack.play.board.timeline(&name("web")).unwrap().outages();
+            assert!(outages.iter().all(|outage| outage.from > at(600)), "{outages:?}");
+        }
+    }
+}

@@ -282,3 +282,31 @@ fn resuming_a_failed_dependency_excuses_nothing_that_happened_during_its_pause()
     let report = run(data.path(), &fleet, SINCE, NOW).unwrap();
     assert_eq!(report.targets[0].all.uptime.down_ms, 460 * S);
 }
+
+#[test]
+fn a_target_has_its_two_minutes_after_a_gap_that_hides_the_return_of_its_dependency() {
+    // The results resume 600 s ago.
+    for gap_from in [670, 850] {
+        for (db_to, expected_s) in [(500, 0), (400, 200)] {
+            let data = tempfile::tempdir().unwrap();
+            let times = (1..=100).rev().map(|tens| tens * 10);
+            let times = times.filter(|left| !(601..gap_from).contains(left));
+            write_pair(data.path(), times, (900, db_to), (900, 620));
+            let report = run(data.path(), &pair(10), SINCE, NOW).unwrap();
+            assert_eq!(report.targets[0].all.uptime.down_ms, expected_s * S, "{gap_from} {db_to}");
+        }
+    }
+}
+
+#[test]
+fn a_brief_pause_of_a_failed_dependency_is_no_return() {
+    let mut fleet = pair(10);
+    for (left, is_paused) in [(2_000, false), (800, true), (750, false)] {
+        fleet.targets[1].paused = is_paused;
+        fleet.update_catalogue(ago(left * S));
+    }
+    let data = tempfile::tempdir().unwrap();
+    write_pair(data.path(), (1..=100).rev().map(|tens| tens * 10), (870, 620), (870, 720));
+    let report = run(data.path(), &fleet, SINCE, NOW).unwrap();
+    assert_eq!(down(&report.targets[0].all), NONE);
+}
