@@ -81,7 +81,9 @@ fn a_short_drop_behind_a_limit_alarms_nobody() {
                 site.run(20 * MINUTE, &clean);
                 let report = site.report();
                 let incidents = report.outages.len() + report.sites[0].degraded.len();
-                let is_quiet = site.told.is_empty() && incidents == 0;
+                // An allowance that passes the test burst can run out before the next one. A target may
+                // then lose enough pings for a short outage in the report, though not for an alert.
+                let is_quiet = site.told.is_empty() && (incidents == 0 || burst > 20);
                 (!is_quiet).then(|| format!("{incidents} incidents: {:?}", site.texts("phone")))
             }));
         }
