@@ -107,7 +107,10 @@ impl Round<'_> {
                 .after(delays::uncertain(interval)),
             interval: interval.min(rows.rules(dependency).interval),
         };
-        let witnesses = rows.of_target(dependency).filter(|row| self.evidence.is_probed(*row));
+        // During a backlog, a row goes stale between two rounds of latest results, although it is probed.
+        let witnesses = rows
+            .of_target(dependency)
+            .filter(|row| self.evidence.is_probed(*row) || rows[*row].overtaking_streak.is_some());
         let ends = witnesses.map(|row| wait.end_of_excuse(&rows[row]));
         let (until, rule) = ends.min_by_key(|(until, _)| *until)?;
         // An alert that has waited in vain is sent at once.

@@ -22,6 +22,8 @@ struct Rack {
     delivered: usize,
     /// Before this second, the manager gets only the latest results.
     backlog_until: u64,
+    /// Before this second, it gets nothing after the first of those.
+    stalled_until: u64,
     /// The events that the receiver has got, and when.
     told: Vec<(u64, AlertEvent)>,
 }
@@ -49,6 +51,7 @@ impl Rack {
             records: Vec::new(),
             delivered: 0,
             backlog_until: 0,
+            stalled_until: 0,
             told: Vec::new(),
         }
     }
@@ -131,7 +134,9 @@ impl Rack {
         for second in (self.second..end).step_by(2) {
             self.probe(second);
             if second < self.backlog_until {
-                self.send_latest_results(second);
+                if second >= self.stalled_until {
+                    self.send_latest_results(second);
+                }
             } else {
                 for record in &self.records[self.delivered..] {
                     self.play.board.record(&name("a"), E, record, |at| at, at(second));
@@ -354,6 +359,20 @@ fn a_target_has_its_two_minutes_while_a_backlog_hides_the_outage_of_its_dependen
                 );
             }
         }
+    }
+}
+
+#[test]
+fn a_target_keeps_its_two_minutes_if_a_slow_backlog_lets_its_dependency_go_stale_first() {
+    for (until, count) in [(790, 0), (FOR_EVER, 1)] {
+        let mut rack = Rack::new(10, ALL, &[("vm", 300..690), ("web", 300..until)]);
+        rack.run_until(200);
+        rack.backlog_until = 1_000;
+        rack.stalled_until = 780;
+        // The latest result of `vm` is then eight seconds older than that of `web`.
+        rack.stop_until(724);
+        let told = rack.finish();
+        assert!(told.len() == count && told.iter().all(|(at, _)| *at >= 810), "{told:?}");
     }
 }
 
