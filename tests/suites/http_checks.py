@@ -388,7 +388,7 @@ def target_of(number, case):
 def curl_state(case):
     """Returns what `curl -fL` and a look at its output say about a case."""
     options = json.loads(json.dumps(case.options).replace("${PASSWORD}", PASSWORD).replace("${TOKEN}", TOKEN))
-    command = "curl -q -sfL --noproxy * --max-redirs 10 --max-time 60 --cookie /dev/null --compressed --cacert trusted.crt".split()
+    command = "curl -q -sfL --noproxy * --max-time 60 --cookie /dev/null --compressed --cacert trusted.crt".split()
     command += ["--output", "body", "--write-out", "%{content_type}"]
     if case.address:
         command += ["--connect-to", f"{urlsplit(case.url).hostname}::{case.address}:"]
