@@ -77,5 +77,7 @@ impl<C: Statistics> HistoryWindow<C> {
 pub(super) fn prepend(earlier: &Timeline, timeline: &mut Timeline, until: Wall) {
     let before = Spans::new(vec![Span { until, ..Span::ALL }]);
     timeline.changes = overlay(&timeline.changes, &earlier.changes, &before).into();
-    timeline.scheduled = Spans::new([&earlier.scheduled[..], &timeline.scheduled].concat()).into();
+    let mut scheduled = Spans::new(earlier.scheduled.clone()).intersection(&before);
+    timeline.scheduled.iter().for_each(|span| scheduled.insert(*span));
+    timeline.scheduled = scheduled.into();
 }
