@@ -57,7 +57,7 @@ impl Exchange {
         keys.describe("the host name for TLS and HTTP; by default the one in `address`");
         let server_name = &mut self.server_name;
         keys.validated_string("server_name", server_name, HOST_EXPECTED, check_server_name);
-        keys.describe("the effect of a bad certificate: a warning or a failed probe; `trusted` also verifies the issuer; by default a website needs a trusted one");
+        keys.describe("the effect of a bad certificate: `warn` only warns, `required` fails the probe, and `trusted` also verifies the issuer");
         keys.text::<CertRule>("cert", &mut self.cert, CERT_EXPECTED);
         keys.describe("the reply to expect: a preset, or a list of steps");
         let write =
@@ -320,7 +320,9 @@ impl Entry for RawStep {
         visit_patterns(keys, "expect_start", &mut self.expect_start);
         keys.describe("with `expect`: the probe fails immediately if a line starts with this text");
         visit_patterns(keys, "reject", &mut self.reject);
-        keys.describe("start TLS here, for this host name; `\"\"` accepts any");
+        keys.describe(
+            "start TLS here, for this host name; `\"\"` accepts a certificate for any name",
+        );
         let read = |cx: &mut ParseContext<'_, '_>| cx.string(HOST_EXPECTED, check_optional_host);
         keys.key_or_empty::<String, _>("tls", &mut self.tls, read, |host| quote(host));
         keys.describe("with `tls`: as in a target");

@@ -162,17 +162,17 @@ impl Entry for FleetAgent {
         keys.describe("targets that should always respond; while all are down, the site's internet counts as down");
         keys.string_list("anchors", &mut self.anchors, NAMES_MAX, "a name in quotes");
         outage_after_key(keys, &mut self.outage_after);
-        keys.describe("the percentage of lost packets at which the internet is poor; by default, 3 is mild and 10 is severe. 0 turns off the default rules for loss, drop-outs and latency");
+        keys.describe("the percentage of lost packets at which the internet is poor; by default, 3 % is mild loss and 10 % is severe. The value 0 turns off the default warnings about loss, drop-outs and latency");
         keys.number("line_loss", &mut self.line_loss, 0..=100);
         keys.describe(
-            "the networks of the main line; outside them, the site is on its backup line",
+            "the networks of the main line; set them to be told when the site uses its backup line",
         );
         keys.string_list("main_line", &mut self.main_line, MAIN_LINE_MAX, "a network in quotes");
         keys.describe("shown with the site and in its alerts: provider, circuit, phone number");
         keys.validated_string("note", &mut self.note, "text in quotes", check_note);
         keys.comment(&mut self.comment);
         // The menu numbers the keys, so new ones go last.
-        keys.describe("the latency above which the internet is poor, instead of a learned limit; 0 means never");
+        keys.describe("the latency above which the internet is poor, instead of a learned limit; 0 turns off warnings about latency");
         keys.duration("line_latency", &mut self.line_latency, Duration::ZERO..=LINE_LATENCY_MAX);
         urgent_key(keys, &mut self.urgent);
     }

@@ -40,7 +40,7 @@ impl Entry for Maintenance {
         keys.describe("a weekly window; a range of days also works: `\"Mon-Fri 22:00-06:00\"`");
         let weekly_expected = "days and times such as \"Sun 02:00-04:00\"";
         keys.text::<Weekly>("weekly", &mut self.weekly, weekly_expected);
-        keys.describe("the time zone of the window; by default the one that its targets' groups share, or else the fleet's");
+        keys.describe("the time zone of the window; by default the zone of its targets' groups if they agree, and otherwise the fleet's");
         keys.validated_string("zone", &mut self.zone, ZONE_EXPECTED, Zone::check);
         self.clock = self.zone.as_deref().and_then(Zone::from_posix_rule);
 

@@ -94,9 +94,7 @@ impl MethodKeys {
         keys.url::<HttpUrl>("webhook", &mut self.webhook);
         keys.describe("a private file that contains the URL, instead of `webhook`");
         keys.path("webhook_file", &mut self.webhook_file);
-        keys.describe(
-            "the format of a webhook's body; by default that of the URL's service, or else `json`",
-        );
+        keys.describe("the format of a webhook's body; by default the URL decides");
         keys.text::<PayloadFormat>("body", &mut self.body, "a format or a template in quotes");
         keys.describe("the mail server, instead of `run`: see E-mail below");
         keys.url::<SmtpUrl>("smtp", &mut self.smtp);
@@ -195,10 +193,10 @@ impl Entry for AlertRule {
         keys.describe("time between reminders while a problem lasts, and between `alive` messages");
         keys.duration("repeat", &mut self.repeat, REPEAT);
         keys.describe(
-            "time to collect changes into one message; shorter outages are usually left out",
+            "time to collect changes into one message; an outage that ends sooner is usually not reported",
         );
         keys.duration("group_wait", &mut self.group_wait, GROUP_WAIT);
-        keys.describe("daily hours in which messages are held; `alive` and the end of an incident are still sent");
+        keys.describe("daily hours in which messages are held; `alive` messages are still sent, and incidents are still closed");
         keys.text::<QuietHours>("quiet", &mut self.quiet, "times such as \"22:00-07:00\"");
         keys.comment(&mut self.comment);
     }

@@ -74,7 +74,7 @@ impl Settings {
             "how many agents must see the target down; agents without results do not count",
         );
         keys.key("down_when", &mut self.down_when, read_down_when, DownWhen::json);
-        keys.describe("days of warning before a certificate expires; by default at most a fifth of its lifetime; `0` disables it");
+        keys.describe("days of warning before a certificate expires; the default is shortened to a fifth of a short-lived certificate's lifetime. `0` turns the warning off");
         keys.number("cert_days", &mut self.cert_days, CERT_DAYS);
     }
 

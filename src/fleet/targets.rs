@@ -147,7 +147,7 @@ impl Entry for FleetTarget {
             keys.flag("needs_line", &mut self.settings.needs_line);
         }
         keys.describe(
-            "the agents that probe it; by default its group's agents, or else all that may",
+            "the agents that probe it; by default those of its group, or else every suitable agent",
         );
         keys.string_list("agents", &mut self.agents, AGENTS_MAX, name_expected);
         keys.describe("targets that this one is reached through");
@@ -161,7 +161,7 @@ impl Entry for FleetTarget {
         keys.describe("stops the probes and alerts, and keeps the history");
         keys.flag("paused", &mut self.paused);
         keys.describe(
-            "its uptime goal, instead of its group's; `false` lists it without a verdict",
+            "its uptime goal, instead of its group's; `false` exempts it from the group's goal",
         );
         keys.scalar::<TargetGoal>("goal", &mut self.goal);
         keys.describe("the previous name; keeps the history when both name and address change");

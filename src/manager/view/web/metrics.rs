@@ -214,7 +214,7 @@ fn target_metrics(
         "tcpmon_target_latency_seconds summary Quantiles of the latest 128 results of each agent.";
     vec![
         ("tcpmon_target_state gauge 1 for the state that a target is in.", states.to_vec()),
-        ("tcpmon_target_uptime_ratio gauge Uptime of 24 hours, 7 and 30 days.", uptimes),
+        ("tcpmon_target_uptime_ratio gauge Uptime over 24 hours, 7 and 30 days.", uptimes),
         ("tcpmon_target_up gauge Whether the target answers, over all agents.", up(status.state)),
         ("tcpmon_target_flapping gauge Whether the target is flapping.", flag(status.flapping)),
         ("tcpmon_target_muted gauge Whether the target is muted.", flag(status.muted.is_some())),
@@ -329,13 +329,13 @@ fn site_metrics(agent: &AgentStatus, trend_data: &TrendData, now: Wall) -> Vec<M
     let uptime = |days| SiteReport::new(agent.name.clone(), &timeline, last_days(days, now)).uptime;
     let uptimes = if trend_data.is_complete { uptimes(uptime) } else { Vec::new() };
     vec![
-        ("tcpmon_site_uptime_ratio gauge A site's uptime of 24 hours, 7 and 30 days.", uptimes),
+        ("tcpmon_site_uptime_ratio gauge A site's uptime over 24 hours, 7 and 30 days.", uptimes),
         ("tcpmon_line_state gauge 1 for the state that a site's line is in.", states.to_vec()),
         ("tcpmon_line_alert gauge 1 for the grade of a line's open alert.", alerts.to_vec()),
         ("tcpmon_line_latency_seconds gauge The line's recent median latency.", p50),
         ("tcpmon_line_jitter_seconds gauge The line's recent jitter.", jitter),
         ("tcpmon_line_loss_ratio gauge The line's recent packet loss.", loss),
-        ("tcpmon_line_loss_confirmed gauge Whether two points confirm the loss.", is_confirmed),
+        ("tcpmon_line_loss_confirmed gauge Whether two hosts confirm the loss.", is_confirmed),
         (
             "tcpmon_line_backup gauge Whether the site is on its backup line.",
             one(line.is_backup.map(f64::from)),
