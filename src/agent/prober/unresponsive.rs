@@ -118,7 +118,8 @@ impl Prober {
         let observation = Observation { is_dual_stack, ..observe(job, &sample, started) };
         pool.path.record_result(observation, (job.clone(), sample), self.path_clock.path_time(now));
         if let Some(allowed_at) = pool.path.ping_allowed_at(job.slot) {
-            pool.schedule.apply_ping_budget(job.slot, self.path_clock.process_time(allowed_at));
+            let free_at = self.path_clock.process_time(allowed_at);
+            pool.schedule.apply_ping_budget(job.slot, free_at, pool.path.is_down(job.slot));
         }
         self.carry_out_actions(pool, now);
     }

@@ -15,7 +15,7 @@ use super::observation::Response;
 use super::reference::LOSSY_MISSES_MIN;
 use super::rules::{LanVerdict, decide_lan};
 use super::sides::FAMILIES;
-use super::state::{Interruption, LINE, Part, State};
+use super::state::{LINE, Part, State};
 use crate::base::units::AddressScope;
 use crate::line::quality::LineMeter;
 use crate::model::Mono;
@@ -25,10 +25,12 @@ use crate::model::Mono;
 const HOLD_MAX: Duration = Duration::from_secs(60);
 /// After this many consecutive failures have been blamed on a target, its further failures are
 /// recorded without delay.
-const CONFIRMED_AFTER: u32 = 2;
+pub(super) const CONFIRMED_AFTER: u32 = 2;
 /// For how long a mere stray loss can explain the failures of a target that may not be probed
 /// often.
 const STRAY_LOSS_EXPLAINS: Duration = Duration::from_secs(45);
+/// The longest wait for the burst that shows whether a router has dropped a target's pings.
+const BURST_WITHIN: Duration = Duration::from_secs(20);
 
 /// What has caused the outcome of a probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -98,31 +100,52 @@ impl Judge<'_> {
             let may_be_blocked = self.state.awaits_far_ends();
             return if may_be_blocked { Ruling::Wait } else { Ruling::Release(Cause::Target) };
         }
+        if let Some(ruling) = self.rule_on_ping_limit(queue, now) {
+            return ruling;
+        }
         // A cut often begins as a stall, in which probes time out while late packets still arrive.
         let mut failures = queue.iter().take_while(|held| held.is_unanswered());
         if let Some(interruption) = failures.find_map(|held| held.interruption) {
             // An interruption can explain the failure only if the target was not already down.
             if self.counted(probe.target) < CONFIRMED_AFTER {
-                return self.rule_after_interruption(interruption, queue, now);
+                return self.rule_after(Cause::Interruption, interruption.until, queue, now);
             }
         }
         if self.may_be_outage(probe, now) { Ruling::Wait } else { self.rule_on_packet_loss(queue) }
     }
 
-    /// Rules on the oldest probe in `queue`, whose failures reach into an `interruption`. It is excused
-    /// if the target responds afterwards. It gets two chances, because a line often returns unevenly.
-    fn rule_after_interruption(
+    /// Rules on the oldest probe in `queue`, if the agent's own pings may have exceeded a router's limit.
+    fn rule_on_ping_limit(&self, queue: &VecDeque<HeldProbe>, now: Mono) -> Option<Ruling> {
+        let peer = self.evidence.peers().target(queue[0].target)?;
+        if peer.ping_rate == 0.0 || peer.counted >= CONFIRMED_AFTER {
+            return None;
+        }
+        let budget = self.meter.budget();
+        let failures = || queue.iter().take_while(|held| held.is_unanswered());
+        if let Some(until) = failures().find_map(|it| budget.dropped_until(it.started, it.took)) {
+            return Some(self.rule_after(Cause::Network, until, queue, now));
+        }
+        let awaits_burst = failures().any(|held| {
+            budget.may_have_dropped(held.started) && now.since(held.started) < BURST_WITHIN
+        });
+        awaits_burst.then_some(Ruling::Wait)
+    }
+
+    /// Rules on the oldest probe in `queue`, whose failures reach into a `cause` that lasted `until` then. It is
+    /// excused if the target responds afterwards. It gets two chances, because a line often returns unevenly.
+    fn rule_after(
         &self,
-        interruption: Interruption,
+        cause: Cause,
+        until: Mono,
         queue: &VecDeque<HeldProbe>,
         now: Mono,
     ) -> Ruling {
         let mut has_failed_since = false;
         for later in queue.iter().skip(1) {
             if later.response == Response::Answered {
-                return Ruling::Release(Cause::Interruption);
+                return Ruling::Release(cause);
             }
-            if later.is_unanswered() && later.started >= interruption.until {
+            if later.is_unanswered() && later.started >= until {
                 if self.may_be_outage(later, now) {
                     return Ruling::Wait;
                 }
@@ -132,7 +155,7 @@ impl Judge<'_> {
                 has_failed_since = true;
             }
         }
-        // No probe since the interruption has shown whether the target is up.
+        // No probe since then has shown whether the target is up.
         Ruling::Recheck
     }
 
@@ -217,7 +240,7 @@ impl Judge<'_> {
     }
 
     /// Returns how many consecutive unanswered probes were blamed on `target`.
-    fn counted(&self, target: usize) -> u32 {
+    pub fn counted(&self, target: usize) -> u32 {
         self.evidence.peers().target(target).map_or(0, |peer| peer.counted)
     }
 }

@@ -263,6 +263,11 @@ impl<T> PathMonitor<T> {
         (self.evidence.peers().target(target)?.ping_rate > 0.0).then_some(free_at)
     }
 
+    /// Returns whether `target` has been blamed for enough unanswered probes to confirm its outage.
+    pub fn is_down(&self, target: usize) -> bool {
+        self.judge().counted(target) >= blame::CONFIRMED_AFTER
+    }
+
     /// Returns the probe results that are held back until their cause is known.
     pub fn held(&self) -> impl Iterator<Item = &T> {
         self.held.results()
@@ -296,6 +301,9 @@ impl<T> PathMonitor<T> {
             self.addresses.start(now);
             if probe.pings > 0 && address.is_public() {
                 self.meter.budget_mut().charge(probe.pings, now);
+                if probe.response == Response::Unanswered && !self.is_down(probe.target) {
+                    self.meter.budget_mut().record_failure(probe.started);
+                }
             }
             if self.is_measuring() {
                 samples::add_probe(

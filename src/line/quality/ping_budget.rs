@@ -8,9 +8,11 @@
 //! *burst* of pings shows that. If it loses many, a second one follows at once: a limit has no allowance
 //! left for that, whereas a lossy line lets its usual share through. A router that allows large bursts passes
 //! this test, and only drops pings once that allowance is used up. The test is therefore repeated after
-//! further losses, less and less often while its result stays the same.
+//! further losses, less and less often while its result stays the same, and before a ping target is
+//! blamed for a failure that such a router may have caused.
 
 use std::net::IpAddr;
+use std::ops::Range;
 use std::time::Duration;
 
 use crate::model::Mono;
@@ -41,16 +43,22 @@ pub struct PingBudget {
     pub regular_rate: f32,
     /// Each ping moves this time ahead by its share of the budget.
     paid_until: Mono,
+    /// When the debt last reached its maximum.
+    overdrawn_at: Mono,
 
     /// Whether the bursts have shown a limit, or `None` before the first, and when the latest ended.
     is_limited: Option<bool>,
     tested_at: Mono,
-    /// The number of losses since then, the number that calls for another burst, and the latest loss.
+    /// When a limit last dropped pings, because of a burst or a lifted budget.
+    dropping: Range<Mono>,
+    /// The number of losses since the latest test, the number that calls for another burst, and the latest loss.
     losses: u32,
     losses_max: u32,
     lost_at: Mono,
     /// Whether a ping target has needed a retry since the latest burst.
     has_retried: bool,
+    /// Whether the verdict on a ping target waits for a burst.
+    is_test_awaited: bool,
     /// The time and the destination of the next burst, and the time of the latest.
     pub next_burst: Option<(Mono, IpAddr)>,
     burst_at: Mono,
@@ -81,12 +89,39 @@ impl PingBudget {
             && (self.is_limited.is_none() || self.lost_at.since(self.tested_at) >= VALID_FOR)
     }
 
+    /// Returns whether further losses no longer call for a burst, because the router has passed several.
+    fn is_settled(&self) -> bool {
+        self.is_limited == Some(false) && self.losses_max > LOSSES_MAX
+    }
+
+    /// Returns whether a router's allowance may have run out when a ping was `sent`, which only another
+    /// burst can show.
+    pub fn may_have_dropped(&self, sent: Mono) -> bool {
+        let is_lifted = self.is_limited == Some(false) && !self.is_settled();
+        is_lifted && self.overdrawn_at >= sent && (self.burst_at < sent || self.pending > 0)
+    }
+
+    /// Returns until when a limit was dropping pings, if it did during a probe that was `sent` then and `took`
+    /// that long.
+    pub fn dropped_until(&self, sent: Mono, took: Duration) -> Option<Mono> {
+        let Range { start, end } = self.dropping;
+        (sent < end && sent.after(took) >= start).then_some(end)
+    }
+
+    /// Records that a ping target has failed a probe that was `sent` then, and is not yet down.
+    pub fn record_failure(&mut self, sent: Mono) {
+        self.is_test_awaited |= self.may_have_dropped(sent);
+    }
+
     pub fn charge(&mut self, pings: u32, now: Mono) {
         self.has_retried |= pings > 1;
         // The margin keeps rounding errors from leaving no room at all.
         let cost = Duration::from_secs(1) / (self.regular_rate + 1.01) as u32;
-        self.paid_until =
-            self.paid_until.max(now).after(cost * pings).min(now.after(cost * DEBT_MAX));
+        let latest = now.after(cost * DEBT_MAX);
+        self.paid_until = self.paid_until.max(now).after(cost * pings).min(latest);
+        if self.paid_until == latest {
+            self.overdrawn_at = now;
+        }
     }
 
     pub(super) fn record_loss(&mut self, sent: Mono) {
@@ -101,9 +136,8 @@ impl PingBudget {
     /// Records that the host at `ip` has answered an extra ping. A burst always follows such an answer, so
     /// that it meets neither a dead host nor a gap.
     pub(super) fn record_answer(&mut self, ip: IpAddr) {
-        let is_settled = self.is_limited == Some(false) && self.losses_max > LOSSES_MAX;
-        let is_in_doubt = !is_settled && self.losses >= self.losses_max.max(LOSSES_MIN);
-        if self.pending == 0 && (self.is_untested() || is_in_doubt) {
+        let is_in_doubt = !self.is_settled() && self.losses >= self.losses_max.max(LOSSES_MIN);
+        if self.pending == 0 && (self.is_untested() || is_in_doubt || self.is_test_awaited) {
             self.next_burst = Some((Mono(0), ip));
         }
     }
@@ -147,12 +181,18 @@ impl PingBudget {
         } else {
             sent.before(REPEATED_AFTER)
         };
-        // Behind a limit, each test displaces the pings that would prove a real loss.
-        let factor = if is_limited { 8 } else { 2 };
-        let is_repeated = previous == Some(is_limited);
-        self.losses_max =
-            if is_repeated { self.losses_max.saturating_mul(factor) } else { LOSSES_MIN };
-        self.losses = 0;
+        if previous != Some(is_limited) {
+            self.losses_max = LOSSES_MIN;
+            self.losses = 0;
+        } else if self.losses >= self.losses_max || !self.is_test_awaited {
+            // Behind a limit, each test displaces the pings that would prove a real loss.
+            self.losses_max = self.losses_max.saturating_mul(if is_limited { 8 } else { 2 });
+            self.losses = 0;
+        }
+        if is_limited {
+            self.dropping = dropped_from..now;
+        }
+        self.is_test_awaited = false;
         self.has_retried = false;
         self.tested_at = now;
         is_limited.then_some(dropped_from)

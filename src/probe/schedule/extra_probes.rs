@@ -31,12 +31,12 @@ impl Schedule {
     /// Makes the extra probes of a target that has just been probed wait until `free_at`, because a router
     /// limits pings.
     ///
-    /// A target that is down also loses its next retries, which only guard against a false failure. Those
+    /// A target that `is_down` also loses its next retries, which only guard against a false failure. Those
     /// of a few targets would exceed the limit.
-    pub fn apply_ping_budget(&mut self, index: usize, free_at: Mono) {
+    pub fn apply_ping_budget(&mut self, index: usize, free_at: Mono, is_down: bool) {
         if let Some(slot) = &mut self.slots[index] {
             slot.is_on_ping_budget = true;
-            slot.is_backing_off = slot.class() == Class::Failing;
+            slot.is_backing_off = is_down && slot.class() == Class::Failing;
             self.extra_ping_at = self.extra_ping_at.max(free_at);
         }
     }

@@ -6,7 +6,7 @@ use crate::sim::ping_limit::PingLimit;
 use crate::sim::{sample, scaled};
 
 /// The bursts that routers allow beyond one ping a second, starting with the default of nftables.
-const BURSTS: [u32; 5] = [5, 10, 25, 50, 200];
+const BURSTS: [u32; 6] = [5, 10, 25, 35, 50, 200];
 
 /// Ping targets on the internet and in the LAN.
 #[derive(Debug, Clone, Copy)]
@@ -77,13 +77,11 @@ fn a_short_drop_behind_a_limit_alarms_nobody() {
     for beacons in sample(SITES) {
         for burst in sample(BURSTS) {
             faults.extend(find_faults(beacons, Some(burst), |site, seed| {
-                site.run(if seed % 3 == 0 { 4 } else { 7 }, &|_| None);
+                site.run(4 + 3 * (seed % 3), &|_| None);
                 site.run(20 * MINUTE, &clean);
                 let report = site.report();
                 let incidents = report.outages.len() + report.sites[0].degraded.len();
-                // An allowance that passes the test burst can run out before the next one. A target may
-                // then lose enough pings for a short outage in the report, though not for an alert.
-                let is_quiet = site.told.is_empty() && (incidents == 0 || burst > 20);
+                let is_quiet = site.told.is_empty() && incidents == 0;
                 (!is_quiet).then(|| format!("{incidents} incidents: {:?}", site.texts("phone")))
             }));
         }
@@ -117,6 +115,24 @@ fn dead_targets_behind_a_limit_are_announced_in_time_and_nothing_else_is() {
 }
 
 #[test]
+fn a_short_outage_of_one_target_is_not_put_down_to_a_limit() {
+    let mut faults = Vec::new();
+    for burst in sample([None, Some(5), Some(50), Some(200)]) {
+        faults.extend(find_faults(SIX, burst, |site, seed| {
+            site.run(4, &|_| None);
+            site.run(3 * MINUTE, &clean);
+            site.dead = vec![address((seed % 6) as u8).into()];
+            site.run(90, &clean);
+            site.dead.clear();
+            site.run(5 * MINUTE, &clean);
+            let outages = site.report().outages;
+            (outages.len() != 1).then(|| format!("{outages:?}"))
+        }));
+    }
+    assert!(faults.is_empty(), "{faults:#?}");
+}
+
+#[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn cuts_and_loss_are_announced_in_time_at_sites_with_ping_targets() {
     let mut faults = Vec::new();
@@ -129,6 +145,8 @@ fn cuts_and_loss_are_announced_in_time_at_sites_with_ping_targets() {
             (None, 30, 300),
             (None, 15, 900),
             (Some(5), 100, 120),
+            (Some(5), 30, 1200),
+            (Some(50), 30, 1200),
         ] {
             faults.extend(find_faults(beacons, burst, |site, seed| {
                 let rng = std::cell::RefCell::new(SeededRng::new(seed));
