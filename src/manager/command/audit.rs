@@ -30,6 +30,7 @@ use crate::manager::store::replay;
 use crate::manager::store::run_log::{self, KnownRun, Mark, Runs};
 use crate::model::{Epoch, Id, Name};
 use crate::sys::cli::{Args, EarlyExit, Program};
+use crate::sys::files;
 use crate::sys::journal::{
     DamagedLines, Item, SegmentName, Totals, Walked, gap_of, read_header, walk,
 };
@@ -383,6 +384,10 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let mut audit = run(&data)?;
     audit.agents.retain(|agent| selection.has_agent(&agent.name));
     let days = damaged_days(&data, &|agent| selection.has_agent(agent))?;
+    for dir in days.iter().filter_map(|day| day.path.parent()) {
+        // Both remedies need the directory, and one that root creates would lock the manager out.
+        files::ensure_dir(dir).ok();
+    }
     let text = if args.flag("--json") { audit.json(&days) } else { audit.text(&days) };
     if audit.is_ok_with(&days) {
         Ok(text)

@@ -56,11 +56,12 @@ pub struct RunEnd {
 
 /// The part of a day's header that shows which records it has.
 struct Delivered {
+    span: Span,
     runs: Vec<RunEnd>,
 }
 
 object_fields!(RunEnd: epoch, seq, at);
-object_fields!(Delivered: runs);
+object_fields!(Delivered: span, runs);
 
 impl Field for Spans {
     fn read(value: &Value<'_>) -> Result<Spans, String> {
@@ -82,11 +83,15 @@ pub fn parse_line<T: Field>(line: &str) -> Option<T> {
 pub struct ArchiveDir {
     id: Id,
     path: PathBuf,
+    /// The periods that should have a file. The list is kept elsewhere, to outlast the loss of the directory.
+    pub expected: StateFile,
 }
 
 impl ArchiveDir {
     pub fn new(data: &Path, id: Id) -> ArchiveDir {
-        ArchiveDir { id, path: data.join("archive").join(id.to_string()) }
+        let expected = data.join("runs").join(format!("{id}.archived"));
+        let expected = StateFile::new(expected, "a list of periods");
+        ArchiveDir { id, path: data.join("archive").join(id.to_string()), expected }
     }
 
     /// Returns the IDs of the histories that have such a directory.
@@ -210,7 +215,26 @@ impl ArchiveStore {
     }
 
     pub fn remove(&self, dir: &ArchiveDir, day: Day) -> Result<()> {
-        self.change(dir, day, &StateFile::remove)
+        self.change(dir, day, &StateFile::remove)?;
+        self.update_expected(dir, &Spans::new(vec![day.span()]))
+    }
+
+    /// Adds the days that have a file to those that are expected to have one, and drops the `removed` time.
+    pub fn update_expected(&self, dir: &ArchiveDir, removed: &Spans) -> Result<()> {
+        let _one_at_a_time = lock(&self.bytes);
+        let saved: Spans = dir.expected.read_or_default();
+        let mut expected = saved.clone().without(removed);
+        for day in dir.days()? {
+            if !expected.covers(day.span()) {
+                let header = dir.header_line(day).and_then(|line| parse_line::<Delivered>(&line));
+                header.into_iter().for_each(|header| expected.insert(header.span));
+            }
+        }
+        if expected == saved {
+            return Ok(());
+        }
+        dir.expected.path().parent().map_or(Ok(()), files::ensure_dir)?;
+        dir.expected.save(&expected)
     }
 
     /// Deletes a day for good, to free its space.
@@ -218,13 +242,14 @@ impl ArchiveStore {
         let until = day.span().until.min(now).max(dir.expired_until());
         // Save first, or an audit could take the day for lost. On a full disk, that only works afterwards.
         let saved = dir.expiry_file().save(&until);
-        self.remove(dir, day)?;
-        saved.or_else(|_| dir.expiry_file().save(&until))
+        let removed = self.remove(dir, day);
+        saved.or_else(|_| dir.expiry_file().save(&until)).and(removed)
     }
 
     pub fn remove_all(&self, dir: &ArchiveDir) -> Result<()> {
         let mut sizes = lock(&self.bytes);
         sizes.remove(&dir.id);
+        dir.expected.remove()?;
         if files::exists(&dir.path) { files::remove_dir(&dir.path) } else { Ok(()) }
     }
 

@@ -16,7 +16,7 @@ use crate::sys::journal::{
 };
 
 /// A longer time between two records is taken for the step of a wrong clock.
-pub const PAUSE_MAX: Duration = Duration::from_secs(366 * 86_400);
+const PAUSE_MAX: Duration = Duration::from_secs(366 * 86_400);
 /// How much time the records on either side of such a step are assumed to cover.
 const AROUND_STEP: Duration = Duration::from_secs(86_400);
 

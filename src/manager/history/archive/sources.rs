@@ -168,12 +168,6 @@ impl Sources {
         begun.map(|stretch| stretch.span.until.min(day.until)).max()
     }
 
-    /// Returns the time from the first record that was read to the last. It extends into the days
-    /// before and after, unless the history began or ended.
-    pub fn extent(&self) -> Option<Span> {
-        self.stretches.iter().map(|stretch| stretch.span).reduce(Span::hull)
-    }
-
     /// Returns whether the history had any record after `day`.
     pub fn continues_after(&self, day: Span) -> bool {
         self.stretches.iter().any(|stretch| stretch.span.until > day.until)

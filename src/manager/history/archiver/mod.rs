@@ -19,8 +19,8 @@ use super::window::{OlderFiles, has_deleted_records};
 use crate::base::error::Result;
 use crate::fleet::{Catalogue, Fleet};
 use crate::manager::runtime::Core;
-use crate::manager::store::archive::{ArchiveStore, Day};
-use crate::manager::store::{inventory, replay};
+use crate::manager::store::archive::{ArchiveDir, ArchiveStore, Day};
+use crate::manager::store::replay;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Id, Name, Wall};
@@ -165,35 +165,19 @@ pub fn damaged_days(data: &Path, is_selected: &dyn Fn(&Name) -> bool) -> Result<
 
 /// Returns the days whose records are deleted, and whose files have disappeared other than by retention.
 /// That includes a day that has since been rebuilt from a part of its records.
-///
-/// A history may have begun late or paused, so a gap counts only if the header of another day shows
-/// that there were records in it or on both sides.
 fn missing_days(history: &StoredHistory<'_>) -> Result<BTreeSet<Day>> {
     let archive = &history.archive;
-    // A running manager accounts for records before it deletes them, so look at the records first.
     let until = history.retained_since()?.unwrap_or_default();
+    // Read this before the files, to which a running manager may add.
+    let expected: Spans = archive.expected.read_or_default();
     let mut filed = Spans::default();
-    let mut recorded = Spans::default();
     for day in archive.days()? {
-        let header = Header::read_file(archive, day);
-        filed.insert(header.as_ref().map_or(day.span(), |header| header.span));
-        if let Some(extent) = header.and_then(|header| header.sources.extent()) {
-            recorded.insert(extent);
-        }
+        filed.insert(Header::read_file(archive, day).map_or(day.span(), |header| header.span));
     }
-
-    let deleted = Span { from: archive.expired_until(), until };
-    let expected = recorded.iter().reduce(Span::hull).and_then(|all| all.overlap(deleted));
-    let never_archived = archive.never_archived();
     let mut missing = BTreeSet::new();
-    for gap in Spans::new(Vec::from_iter(expected)).without(&filed).iter() {
-        if recorded.within(gap).next().is_some()
-            && gap.until.since(gap.from) <= inventory::PAUSE_MAX
-        {
-            missing.extend(Day::all_in(Span { until: gap.until.offset_by(-1), ..gap }));
-        }
+    for gap in expected.without(&filed).within(Span { from: archive.expired_until(), until }) {
+        missing.extend(Day::all_in(Span { until: gap.until.offset_by(-1), ..gap }));
     }
-    missing.retain(|day| never_archived.within(day.span()).next().is_none());
     Ok(missing)
 }
 
@@ -228,6 +212,8 @@ impl Pass<'_> {
             let successor =
                 histories.get(index + 1).filter(|(name, ..)| name == agent).map(|(_, id, _)| *id);
             outcome = outcome.and(self.update_history(agent, *id, successor, on_change));
+            let archive = ArchiveDir::new(self.data, *id);
+            outcome = outcome.and(self.store.update_expected(&archive, &Spans::default()));
         }
         outcome
     }

@@ -587,6 +587,51 @@ fn the_audit_finds_deleted_days_unless_retention_or_the_user_gave_them_up() {
 }
 
 #[test]
+fn the_audit_finds_the_loss_of_either_end_of_the_archive_or_of_all_of_it() {
+    // Retention has deleted the days before `first`. The records reach back into the fourth day.
+    for (first, deleted, is_directory_deleted) in
+        [(0, 0..2, false), (0, 2..4, false), (0, 0..4, false), (0, 0..4, true), (2, 2..4, true)]
+    {
+        let data = Data::new(&World::calm(), None);
+        data.archive();
+        data.delete_records(hours(0, 96).until);
+        let dir = ArchiveDir::new(data.path(), Id(1));
+        for day in &dir.days().unwrap()[..first] {
+            ArchiveStore::default().expire(&dir, *day, END).unwrap();
+        }
+        let found = || {
+            let days = damaged_days(data.path(), &|agent| *agent == name("attic")).unwrap();
+            Vec::from_iter(days.into_iter().map(|day| (day.path, day.can_rebuild)))
+        };
+        assert_eq!(found(), []);
+
+        let lost = Vec::from_iter(deleted.map(|day| (data.file(Id(1), day), false)));
+        lost.iter().for_each(|(path, _)| fs::remove_file(path).unwrap());
+        if is_directory_deleted {
+            fs::remove_dir_all(data.path().join("archive")).unwrap();
+        }
+        assert_eq!(found(), lost);
+        data.archive();
+        assert_eq!(found(), lost);
+        for (path, _) in &lost {
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(loss_marker(path), "").unwrap();
+        }
+        assert_eq!(found(), []);
+    }
+}
+
+#[test]
+fn the_audit_misses_no_day_whose_records_were_deleted_before_there_was_an_archive() {
+    let data = Data::new(&World::calm(), None);
+    data.delete_records(hours(0, 64).until);
+    for _ in 0..2 {
+        assert!(damaged_days(data.path(), &|_| true).unwrap().is_empty());
+        data.archive();
+    }
+}
+
+#[test]
 fn the_archive_tells_the_failures_in_outages_from_the_others() {
     let mut world = World::calm();
     let results = world.runs[0].records.iter_mut().filter_map(|(_, body)| match body {
