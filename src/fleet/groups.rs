@@ -5,14 +5,15 @@
 //! its own targets and agents, never those of another group.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::hash::BuildHasherDefault;
 use std::slice;
 
 use super::settings::{TITLE_LEN_MAX, check_single_line};
 use super::zones::ZONE_EXPECTED;
 use super::{Catalogue, CatalogueTarget, FORGOTTEN, Fleet, FleetTarget};
 use crate::fleet::BUILT_IN;
-use crate::model::DownWhen;
 use crate::model::wording::MANAGERS_SITE;
+use crate::model::{DownWhen, QuickHash};
 
 use crate::base::hint;
 use crate::base::text::closest_match;
@@ -80,8 +81,9 @@ impl Entry for FleetGroup {
 /// A subset of a fleet's targets and agents. The default value is the whole fleet.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Selection {
-    /// The selected targets, or `None` for all of them.
-    targets: Option<HashSet<Name>>,
+    /// The selected targets, or `None` for all of them. During an outage, each receiver looks up every failed
+    /// dependency of every target in each round.
+    targets: Option<HashSet<Name, BuildHasherDefault<QuickHash>>>,
     /// The fleet's current agents that are not selected.
     excluded_agents: HashSet<Name>,
     /// The current and former agents of other groups that stay hidden even where they have probed a
@@ -114,7 +116,7 @@ impl Selection {
     /// periods in which it belonged to the group.
     pub fn of_group(group: &Name) -> Selection {
         Selection {
-            targets: Some(HashSet::new()),
+            targets: Some(HashSet::default()),
             allowed_agents: Some(HashSet::new()),
             patterns: vec![Pattern::of_group(group)],
             ..Selection::default()
