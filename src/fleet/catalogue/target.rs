@@ -214,6 +214,15 @@ impl CatalogueTarget {
         change.map(|pair| pair[1].span.from)
     }
 
+    /// Returns when an edit replaced the check that the target had at the time `at`, for example with another
+    /// path of a URL. An edit that was undone doesn't count, nor does one of a heartbeat, which probes nothing.
+    pub fn check_replaced_after(&self, at: Wall) -> Option<Wall> {
+        let check = self.version_at(at).state.traits.check;
+        let edit =
+            self.versions.iter().rev().take_while(|it| it.state.traits.check != check).last()?;
+        (!edit.state.traits.is_heartbeat).then_some(edit.span.from)
+    }
+
     /// Iterates over all addresses that the target has had, possibly with repeats.
     pub fn endpoints(&self) -> impl Iterator<Item = &HostPort> {
         self.versions.iter().map(|version| &version.state.address)

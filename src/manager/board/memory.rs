@@ -5,6 +5,7 @@ use super::rows::{RowState, TrustHistory};
 use crate::base::json::object_fields;
 use crate::fleet::TargetId;
 use crate::manager::evaluate::suppression::Suppression;
+use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
 
 /// What is saved of an agent's rows. The lists differ in their keys and in the rows that they cover: a
@@ -13,9 +14,11 @@ use crate::model::{Name, Wall};
 pub struct SavedRows {
     pub states: Vec<RowState>,
     pub memories: Vec<RowMemory>,
+    /// The time of the first edit of a check that the agent has yet to apply.
+    pub pending_edit: Option<Wall>,
 }
 
-object_fields!(SavedRows: states, memories or Vec::new());
+object_fields!(SavedRows: states, memories or Vec::new(), pending_edit);
 
 /// The saved past of one of an agent's rows.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -26,9 +29,12 @@ pub struct RowMemory {
     pub trust: TrustHistory,
     /// The outages of paused and removed dependencies. They are saved only for a row that has failed.
     pub former_causes: Vec<Suppression>,
+    /// The latest lasting period in which a dependant responded before a failure. It may show that the dependant
+    /// doesn't need a dependency that was already down.
+    pub responded: Option<Span>,
 }
 
-object_fields!(RowMemory: id, reached_at, trust or TrustHistory::default(), former_causes or Vec::new());
+object_fields!(RowMemory: id, reached_at, trust or TrustHistory::default(), former_causes or Vec::new(), responded);
 
 impl Board {
     /// Returns what [`Board::restore_rows`] needs to restore the rows of `agent` after a restart.
@@ -38,27 +44,44 @@ impl Board {
         let mut memories = Vec::new();
         for &no in self.rows.layout().rows_of_agent(agent) {
             let row = &self.rows[no];
-            let mut views = self.rows.views_of(self.rows.target_of(no));
-            let is_needed = views.any(|view| !view.own_address.periods().is_empty());
-            let reached_at = row.reached_at.filter(|_| is_needed);
-            let former_causes =
-                if row.timeline.has_failed() { row.former_causes.clone() } else { Vec::new() };
-            if reached_at.is_some() || row.trust.was_trusted() || !former_causes.is_empty() {
-                let target = self.catalogue.listed(&row.target.name);
-                memories.extend(target.map(|it| RowMemory {
+            let target = self.rows.target_of(no);
+            let is_needed =
+                self.rows.views_of(target).any(|view| !view.own_address.periods().is_empty());
+            let mut memory = RowMemory {
+                reached_at: row.reached_at.filter(|_| is_needed),
+                ..RowMemory::default()
+            };
+            if row.timeline.has_failed() {
+                memory.former_causes.clone_from(&row.former_causes);
+                memory.responded = self
+                    .rows
+                    .layout()
+                    .parents(target)
+                    .next()
+                    .and(row.timeline.last_lasting_response());
+            }
+            if memory != RowMemory::default() || row.trust.was_trusted() {
+                let listed = self.catalogue.listed(&row.target.name);
+                memories.extend(listed.map(|it| RowMemory {
                     id: it.id,
-                    reached_at,
                     trust: row.trust,
-                    former_causes,
+                    ..memory
                 }));
             }
         }
-        SavedRows { states, memories }
+        let pending_edit = self.rows.probed_by(agent).filter_map(|row| row.pending_edit).min();
+        SavedRows { states, memories, pending_edit }
     }
 
     /// Adds what was `saved` at `saved_at` to what the replay of the history of `agent` has shown.
     pub fn restore_rows(&mut self, agent: &Name, saved: &SavedRows, saved_at: Wall) {
         let Some(agent) = self.agents.find(agent) else { return };
+        for state in &saved.states {
+            let target = self.catalogue.current_name(&state.target, saved_at);
+            if let Some(row) = self.rows.layout().row(agent, &target) {
+                self.rows.restore(row, state);
+            }
+        }
         for memory in &saved.memories {
             let target = self.catalogue.by_id(memory.id);
             let Some(row) = target.and_then(|it| self.rows.layout().row(agent, &it.label)) else {
@@ -68,14 +91,11 @@ impl Board {
                 row.reached_at = memory.reached_at.or(row.reached_at);
                 row.trust.restore(memory.trust);
                 row.former_causes.clone_from(&memory.former_causes);
+                if let Some(period) = memory.responded {
+                    row.timeline.restore_response(period);
+                }
                 row.mark_changed();
             });
-        }
-        for state in &saved.states {
-            let target = self.catalogue.current_name(&state.target, saved_at);
-            if let Some(row) = self.rows.layout().row(agent, &target) {
-                self.rows.restore(row, state);
-            }
         }
     }
 }

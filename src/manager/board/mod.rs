@@ -333,6 +333,7 @@ impl Board {
     /// Updates the state of an agent's connection, and emits an event if its condition changed.
     pub fn set_link(&mut self, agent: &Name, link: LinkState, now: Wall) {
         let Some(agent) = self.agents.find(agent) else { return };
+        self.rows.configured_since[agent] = (link.connected && !link.pending).then_some(link.since);
         if let Some(notice) = self.agents.set_link(&self.rows, agent, link) {
             self.log_event(notice, now);
         }

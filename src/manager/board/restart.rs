@@ -44,6 +44,7 @@ impl Board {
         for stored in agents {
             let name = &stored.name;
             lock().set_replay_start(name, stored.replay_from);
+            lock().restore_pending_edits(stored);
             let replayed = read_history(stored, &mut |epoch, record, manager_time| {
                 lock().replay_record(name, epoch, record, manager_time, now);
             });
@@ -55,6 +56,13 @@ impl Board {
             }
         }
         notices
+    }
+
+    /// Finds the edits that an agent had yet to apply. Its replayed history may show that it has done so since.
+    fn restore_pending_edits(&mut self, stored: &StoredAgent) {
+        let Some(agent) = self.agents.find(&stored.name) else { return };
+        let probed_at = stored.rows.pending_edit.map_or(stored.saved_at, |edit| edit.offset_by(-1));
+        self.rows.update_agent(agent, |row| row.find_pending_edit(&self.catalogue, probed_at));
     }
 
     /// Adds what the replayed history of an agent doesn't show.

@@ -15,9 +15,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::downtime::STARTS_WITHIN;
 use super::health::{Health, State, Streak};
 use super::packet_loss::Loss;
-use super::timeline::{StateChange, Timeline, keep_latest, merge_old_slow_periods};
+use super::timeline::{StateChange, Timeline, keep_latest, merge_old_slow_periods, periods_in};
 use crate::model::maintenance::Span;
 use crate::model::{Measurement, Rules, Versioned, Wall};
 
@@ -294,6 +295,10 @@ impl RowTimeline {
                 self.last = Some(since);
             }
             [(at, first), ..] if *first == state => {
+                if self.health.decided == Some((state, *at)) {
+                    // This is what the next restart will restore.
+                    self.health.decided = Some((state, since.min(*at)));
+                }
                 *at = since.min(*at);
                 self.window.from = self.window.from.min(since);
                 let first = self.scheduled.first_mut().map(|span| &mut span.from);
@@ -303,6 +308,24 @@ impl RowTimeline {
             }
             _ => {}
         }
+    }
+
+    /// Returns the latest finished period in which the target responded for long enough to have followed a failed
+    /// dependency down.
+    pub fn last_lasting_response(&self) -> Option<Span> {
+        let responding = periods_in(&self.changes, &[State::Up, State::Slow]);
+        responding
+            .iter()
+            .rfind(|it| !it.is_ongoing() && it.length() >= STARTS_WITHIN + self.interval)
+    }
+
+    /// Restores a `period` in which the target responded, as far as it precedes the timeline.
+    pub fn restore_response(&mut self, period: Span) {
+        let Some(&(start, _)) = self.changes.first() else { return };
+        let earlier = [(period.from, State::Up), (period.until, State::Stale)];
+        let changes = Arc::make_mut(&mut self.changes);
+        changes.splice(..0, earlier.into_iter().filter(|(at, _)| *at < start));
+        changes.dedup_by_key(|(_, state)| *state);
     }
 
     /// Sets both the start of the timeline and the start of scheduled probing to `since`.

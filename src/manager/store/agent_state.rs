@@ -329,6 +329,7 @@ mod tests {
             announced_epochs: vec![EpochRange { epoch: Epoch(9), first: 1, last: 20 }],
             rows: SavedRows {
                 memories: vec![RowMemory { reached_at: Some(Wall(4)), ..RowMemory::default() }],
+                pending_edit: None,
                 states: [State::Down, State::Up, State::Slow]
                     .map(|verdict| RowState {
                         target: name.clone(),

@@ -123,6 +123,7 @@ impl LiveAgent {
         self.awaited_record = is_behind.then_some((epoch, seq));
         let has_restarted = self.newest.is_none_or(|(newest_epoch, _)| newest_epoch != epoch);
         let manager_time = self.clock(now);
+        let configured_since = rows.configured_since[self.no];
         for entry in entries {
             let target = self.matcher.target_at(&entry.target, &entry.address, now);
             let Some(row) = target
@@ -139,7 +140,7 @@ impl LiveAgent {
                 if former.is_some() && row.had_moved_by(manager_time(entry.at)) {
                     // The record that names this address may be older than those that a restart replays.
                     self.matcher.set_address(&entry.target, &entry.address, None);
-                } else {
+                } else if row.follow_check(manager_time(entry.at), configured_since) {
                     row.apply_latest_result(latest, entry.since, &manager_time, is_behind);
                 }
                 if has_restarted {

@@ -5,9 +5,11 @@
 //! immediately. Those results go into a provisional copy of the timeline, which is used until the
 //! backlog has been delivered.
 //!
-//! After an edit of the target's address, the row is unknown until it has a result from the new one.
+//! After an edit of the target's address or check, the row is unknown until it has a result from the new one.
 //! An agent that is disconnected or has rejected the edit goes on probing the former address. The
-//! history keeps those results, but they say nothing about the address that is displayed.
+//! history keeps those results, but they say nothing about the address that is displayed. Records name only
+//! a host and a port, so a new check counts from the agent's `began` record, or from its confirmation
+//! of the configuration.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -18,7 +20,8 @@ use super::trust::TrustHistory;
 use super::wrong_answers::WrongAnswers;
 use crate::base::json::object_fields;
 use crate::base::units::{AddressScope, HostPort};
-use crate::fleet::Matcher;
+use crate::fleet::{Catalogue, Matcher};
+use crate::manager::board::MAX_CLOCK_SKEW_MS;
 use crate::manager::evaluate::blindness::{Blindness, LatestProbe};
 use crate::manager::evaluate::health::{State, Streak};
 use crate::manager::evaluate::own_address::OwnAddress;
@@ -107,7 +110,9 @@ pub struct LiveRow {
     pub before_pause: Option<Box<RowTimeline>>,
     /// The address of the most recent result, if the target has another one now.
     former_address: Option<Box<HostPort>>,
-    /// The most recent result, unless it is from a former address.
+    /// When an edit replaced the check, if the agent has yet to apply it.
+    pub pending_edit: Option<Wall>,
+    /// The most recent result, unless it is from a former address or check.
     pub last: Option<RowResult>,
     /// The target's most recent failure before `last`.
     earlier_failure: Option<Box<RowResult>>,
@@ -182,7 +187,7 @@ times!(LiveRow: timeline, present, backlog_from, overtaking_streak, former_cause
     last_run, last_seen, last_success_at, created_at,
     last_failure_at, failure_streaks, last_slow_at, started_at, usable_at, resumed_at, trust, own_address, reached_at, wrong_answers,
     reported_failures;
-    agent, target, former_address, last, earlier_failure, certificate, rotation,
+    agent, target, former_address, pending_edit, last, earlier_failure, certificate, rotation,
     resolved, note, reported, is_skipped, is_dirty, stale_timer_at, recent, has_alerts_off, outage_after, role);
 
 impl LiveRow {
@@ -240,10 +245,46 @@ impl LiveRow {
         self.trust.moved_at <= Some(at)
     }
 
-    /// Follows the address of the agent's results, and returns whether `update` should be applied.
-    pub fn follow_address(&mut self, at: Wall, update: &RowUpdate<'_>, matcher: &Matcher) -> bool {
+    /// Looks for an edit of the check that the agent was known to probe at the time `probed_at`.
+    pub fn find_pending_edit(&mut self, catalogue: &Catalogue, probed_at: Wall) {
+        let at = self.pending_edit.map_or(probed_at, |edit| edit.offset_by(-1));
+        self.pending_edit =
+            catalogue.listed(&self.target.name).and_then(|it| it.check_replaced_after(at));
+        self.last.take_if(|_| self.pending_edit.is_some());
+    }
+
+    /// Follows the check of the agent's results, and returns whether one at the time `at` should be applied.
+    /// `configured_since` is when the agent connected, if it has confirmed its configuration.
+    pub fn follow_check(&mut self, at: Wall, configured_since: Option<Wall>) -> bool {
+        if configured_since.is_some_and(|since| since <= at) {
+            self.confirm_edit_by(at);
+        }
+        self.pending_edit.is_none_or(|edit| at < edit)
+    }
+
+    fn confirm_edit_by(&mut self, at: Wall) {
+        if self.pending_edit.take_if(|edit| *edit <= at).is_some() {
+            self.timelines().for_each(RowTimeline::forget_success);
+        }
+    }
+
+    /// Follows the address and check of the agent's results, and returns whether `update` should be applied.
+    pub fn follow_address(
+        &mut self,
+        at: Wall,
+        update: &RowUpdate<'_>,
+        matcher: &Matcher,
+        configured_since: Option<Wall>,
+    ) -> bool {
         let former = match update {
+            RowUpdate::Timeline(RowRecord::Began { resumed: false, .. }, _) => {
+                self.confirm_edit_by(at.offset_by(MAX_CLOCK_SKEW_MS));
+                return true;
+            }
             RowUpdate::Timeline(RowRecord::Result { .. }, sample) => {
+                if !self.follow_check(at, configured_since) {
+                    return false;
+                }
                 let name = sample.map_or(&self.target.name, |sample| &sample.target);
                 matcher.address(name).and_then(|address| self.as_former(address))
             }
@@ -521,7 +562,8 @@ impl LiveRow {
         if self.last_probe_failed() {
             self.earlier_failure = self.last.take().map(Box::new);
         }
-        self.last = self.former_address.is_none().then_some(result);
+        let is_current = self.former_address.is_none() && self.pending_edit.is_none();
+        self.last = is_current.then_some(result);
         // Force a re-evaluation when a heartbeat target starts or stops waiting for its job's first
         // check-in. The target's state can be unknown both before and after, so the timeline alone
         // may not reveal the change.
@@ -677,7 +719,7 @@ impl LiveRow {
         }
         let mut timeline = timeline.clone();
         let moved_at = self.former_address.as_ref().and(self.trust.moved_at);
-        if let Some(at) = moved_at.filter(|at| *at < stale_at) {
+        if let Some(at) = moved_at.or(self.pending_edit).filter(|at| *at < stale_at) {
             timeline.record_unknown(at);
         }
         if is_stale {

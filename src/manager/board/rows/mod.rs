@@ -49,9 +49,13 @@ pub struct Rows {
     /// One timer per row, set to the earliest time at which its last result can become too old.
     stale_timers: BTreeSet<(Wall, RowNo)>,
     replayed_from: Wall,
+    /// The time of the fleet's latest edit.
+    edited_at: Wall,
+    /// When each agent connected, if it has confirmed that it runs the current fleet's configuration.
+    pub configured_since: Vec<Option<Wall>>,
 }
 
-times!(Rows: rows, replayed_from; layout, timelines, dirty, stale_timers);
+times!(Rows: rows, replayed_from; layout, timelines, dirty, stale_timers, edited_at, configured_since);
 
 impl Index<RowNo> for Rows {
     type Output = LiveRow;
@@ -130,6 +134,7 @@ impl Rows {
         }
         let is_dropped = |row: RowNo| old_rows[row].is_some();
         for (old, new) in kept {
+            self.rows[new].find_pending_edit(catalogue, self.edited_at);
             if let Some(mut causes) =
                 self.timelines.causes_before_edit(&self.layout, old, &is_dropped, now)
             {
@@ -148,6 +153,8 @@ impl Rows {
             self.rows.iter().map(|row| (&row.target.name, &row.agent)),
         );
         self.timelines = FleetTimelines::new(&self.layout);
+        self.edited_at = catalogue.stamp();
+        self.configured_since = vec![None; self.layout.anchors.len()];
         self.mark_all_dirty();
         relocated
     }
@@ -186,7 +193,7 @@ impl Rows {
         };
         let update = |RowRef { key, .. }: RowRef<'_, RowNo>, at, update: RowUpdate<'_>| {
             let row = &mut self.rows[key];
-            if row.follow_address(at, &update, matcher) {
+            if row.follow_address(at, &update, matcher, self.configured_since[agent]) {
                 if matches!(update, RowUpdate::Timeline(_, Some(_))) && !row.ignores(at) {
                     result_row = Some(key);
                 }

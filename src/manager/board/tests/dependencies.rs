@@ -561,3 +561,39 @@ fn results_that_arrive_after_the_pause_of_a_dependency_still_explain_the_past() 
         }
     }
 }
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn a_restart_hours_into_the_failure_of_both_changes_no_verdict_and_no_message() {
+    let cases: [&[(&str, Range<u64>)]; 6] = [
+        // The target goes on responding at first, so it doesn't need what has failed.
+        &[("vm", 300..FOR_EVER), ("web", 1_500..FOR_EVER)],
+        &[("vm", 300..9_600), ("web", 1_500..10_200)],
+        &[("vm", 300..FOR_EVER), ("web", 1_500..1_800), ("web", 1_860..FOR_EVER)],
+        &[("host", 300..FOR_EVER), ("vm", 1_500..9_600), ("web", 1_500..9_600)],
+        // It fails together with its dependency, or before it.
+        &[("vm", 300..9_600), ("web", 300..9_660)],
+        &[("vm", 1_500..9_600), ("web", 300..10_200)],
+    ];
+    let mut differences = Vec::new();
+    for faults in cases {
+        for (interval_s, targets) in [(10, ALL), (300, WEB)] {
+            let [without, with] = [&[][..], &[5_400, 9_200]].map(|restarts| {
+                let mut rack = Rack::new(interval_s, targets, faults);
+                for &second in restarts {
+                    rack.run_until(second);
+                    rack.stop_until(second + 10);
+                }
+                let verdicts = [9_400, 9_900, 10_800].map(|second| {
+                    rack.run_until(second);
+                    ["vm", "web"].map(|target| rack.play.verdict(second, target))
+                });
+                format!("{verdicts:?} {:?}", rack.texts())
+            });
+            if with != without {
+                differences.push(format!("{faults:?} {interval_s} {targets}\n{without}\n{with}"));
+            }
+        }
+    }
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
+}

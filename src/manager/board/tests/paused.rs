@@ -364,17 +364,8 @@ fn a_restarted_manager_learns_the_former_address_from_the_latest_results() {
     play.board = Board::default();
     play.show(7_200);
     play.link("a", 7_200, true);
-    let latest = TargetNow {
-        target: name("db"),
-        address: "10.0.0.7:1".parse().unwrap(),
-        ok: true,
-        at: at(7_200),
-        us: 1_000,
-        since: at(0),
-        failure: None,
-    };
     play.one(7_200, "a", "db", true);
-    play.board.apply_latest_results(&name("a"), E, play.seq, &[latest], at(7_201));
+    play.send_latest_success(7_200);
     assert_eq!(play.verdict(7_201, "db"), State::Unknown);
     play.one(7_210, "a", "db", true);
     assert_eq!(play.verdict(7_210, "db"), State::Unknown);
@@ -389,6 +380,144 @@ fn an_outage_continues_at_a_new_address_that_fails_too() {
     play.move_db(45, "10.0.0.8:1");
     assert_eq!(play.subject(&mut receiver, 45), "");
     play.begin_at(46, "10.0.0.8:1");
+    play.rows(50, "a", "x+");
+    assert_eq!(play.verdict(50, "db"), State::Down);
+    assert_eq!(play.subject(&mut receiver, 51), "");
+}
+
+impl Play {
+    /// Returns a play in which `db` is a URL, and has answered at the second `step`.
+    fn with_url(step: u64) -> Play {
+        let mut play = play();
+        play.edit(0, |fleet| fleet.targets[0].settings.interval = Some(Duration::from_secs(step)));
+        play.set_path(0, "/old");
+        play.begin_at(1, "10.0.0.7:1");
+        play.one(step, "a", "db", true);
+        play
+    }
+
+    fn set_path(&mut self, second: u64, path: &str) {
+        let text = format!(r#"{{"targets": ["db http://10.0.0.7:1{path}"]}}"#);
+        let parsed = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap().targets.remove(0);
+        self.edit(second, |fleet| fleet.targets[0].exchange = parsed.exchange);
+    }
+
+    /// Records that the agent is connected, but hasn't applied its configuration.
+    fn reject(&mut self, second: u64) {
+        let link = LinkState { connected: true, pending: true, ..LinkState::default() };
+        self.board.set_link(&name("a"), link, at(second));
+    }
+
+    fn send_latest_success(&mut self, second: u64) {
+        let latest = TargetNow {
+            target: name("db"),
+            address: "10.0.0.7:1".parse().unwrap(),
+            ok: true,
+            at: at(second),
+            us: 1_000,
+            since: at(0),
+            failure: None,
+        };
+        self.board.apply_latest_results(&name("a"), E, self.seq, &[latest], at(second));
+    }
+}
+
+#[test]
+fn a_result_is_not_shown_under_a_path_that_was_not_probed() {
+    for (step, is_restarted) in [(10, false), (10, true), (300, false), (300, true)] {
+        let mut play = Play::with_url(step);
+        play.set_path(step + 5, "/new");
+        play.reject(step + 5);
+        assert_eq!(play.verdict(step + 5, "db"), State::Unknown);
+        assert_eq!(play.row(step + 5, "a", "db").at, None);
+
+        if is_restarted {
+            play.restart(step + 6);
+            play.reject(step + 7);
+        }
+        play.one(2 * step, "a", "db", true);
+        play.send_latest_success(2 * step);
+        assert_eq!(play.verdict(2 * step, "db").is_responding(), None);
+        (3..6).for_each(|round| play.one(round * step, "a", "db", false));
+        assert_eq!(play.row(5 * step, "a", "db").at, None);
+        assert!(play.announced().iter().all(|text| !text.contains("down")));
+
+        play.begin_at(5 * step + 1, "10.0.0.7:1");
+        play.one(5 * step + 2, "a", "db", true);
+        assert_eq!(play.verdict(5 * step + 2, "db"), State::Up);
+    }
+}
+
+#[test]
+fn a_path_that_was_edited_while_the_manager_was_stopped_is_unknown_until_it_is_probed() {
+    for is_applied in [false, true] {
+        let mut play = Play::with_url(10);
+        play.set_path(20, "/new");
+        let mut history = vec![record(1, 10, "db", 1_000, None)];
+        if is_applied {
+            let body = Body::Began {
+                target: name("db"),
+                address: "10.0.0.7:1".parse().unwrap(),
+                interval: Duration::from_secs(10),
+                resumed: false,
+            };
+            history.push(Record { seq: 2, at: at(19), body });
+        }
+        history.push(record(history.len() as u64 + 1, 22, "db", 1_000, None));
+        play.restart_with(25, &history, |agent| {
+            agent.rows.pending_edit = None;
+            agent.saved_at = at(15);
+        });
+        assert_eq!(play.verdict(25, "db") == State::Up, is_applied);
+    }
+}
+
+#[test]
+fn results_count_again_once_the_agent_has_the_path_or_the_edit_is_undone() {
+    // A second manager may be edited after the agent has begun to probe the new path.
+    let apply: fn(&mut Play) = |play| play.link("a", 25, true);
+    let undo: fn(&mut Play) = |play| play.set_path(25, "/old");
+    for change in [apply, undo] {
+        let mut play = Play::with_url(10);
+        play.set_path(15, "/new");
+        play.reject(15);
+        change(&mut play);
+        play.rows(30, "a", "x+ x+ x+");
+        assert_eq!(play.verdict(50, "db"), State::Down);
+    }
+}
+
+#[test]
+fn an_edit_that_probes_the_same_changes_no_state_and_closes_no_alert() {
+    for (results, state) in [("++ ++ ++", State::Up), ("x+ x+ x+", State::Down)] {
+        let mut play = Play::with_url(10);
+        let mut receiver = receiver(Selection::default());
+        play.rows(20, "a", results);
+        play.subject(&mut receiver, 41);
+        play.edit(45, |fleet| {
+            let target = &mut fleet.targets[0];
+            target.tags.push(name("shop"));
+            target.title = Some("Shop".to_string());
+            target.settings.interval = Some(Duration::from_secs(20));
+            target.settings.down_after = Some(2);
+        });
+        play.reject(45);
+        assert_eq!(play.verdict(45, "db"), state);
+        play.rows(50, "a", results);
+        assert_eq!(play.verdict(70, "db"), state);
+        assert_eq!(play.subject(&mut receiver, 70), "");
+    }
+}
+
+#[test]
+fn an_outage_continues_at_a_new_path_that_fails_too() {
+    let mut play = Play::with_url(10);
+    let mut receiver = receiver(Selection::default());
+    play.rows(20, "a", "x+ x+ x+");
+    assert_eq!(play.subject(&mut receiver, 41), "db down");
+    play.set_path(45, "/new");
+    assert_eq!(play.subject(&mut receiver, 45), "");
+    play.begin_at(46, "10.0.0.7:1");
     play.rows(50, "a", "x+");
     assert_eq!(play.verdict(50, "db"), State::Down);
     assert_eq!(play.subject(&mut receiver, 51), "");

@@ -242,7 +242,7 @@ fn the_state_of_a_row_survives_a_restart() {
             let record = record(seq, 10 * seq, "web", 1, (letter == 'x').then_some("refused"));
             play.board.replay_record(&name("a"), E, &record, |at| at, at(45));
         }
-        let saved = crate::manager::board::SavedRows { states: vec![known], memories: Vec::new() };
+        let saved = crate::manager::board::SavedRows { states: vec![known], ..Default::default() };
         play.board.restore_rows(&name("a"), &saved, Wall(0));
         assert_eq!(play.state(45), expected, "{results}");
     }

@@ -20,7 +20,7 @@ fn the_outage_is_in_every_period_and_outlasts_the_records() {
     let memory = RowMemory { id, reached_at: Some(Wall(START)), ..RowMemory::default() };
     let state = AgentState {
         id: Some(AGENTS[0].1),
-        rows: SavedRows { memories: vec![memory], states: Vec::new() },
+        rows: SavedRows { memories: vec![memory], ..SavedRows::default() },
         ..AgentState::default()
     };
     fs::create_dir_all(data.path().join("agents")).unwrap();
