@@ -79,6 +79,13 @@ pub fn missing_key_message(address: &HostPort) -> String {
     format!("{} is not a loopback address, so the link needs a key", address.host)
 }
 
+impl Name {
+    /// Returns whether this is [`BUILT_IN`], the name of the manager's own agent.
+    pub(crate) fn names_built_in(&self) -> bool {
+        self.as_str() == BUILT_IN
+    }
+}
+
 impl FleetAgent {
     pub fn new(name: Name, contact: Contact) -> FleetAgent {
         FleetAgent { name, contact, ..FleetAgent::default() }
@@ -180,7 +187,7 @@ impl Entry for FleetAgent {
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         // Skip validation for the built-in agent, which has no connection settings. It appears in
         // the fleet file only for its other settings, such as `anchors`.
-        if self.is_built_in() && self.name.as_str() == BUILT_IN {
+        if self.is_built_in() && self.name.names_built_in() {
             return;
         }
         let dials_in = object.given("dials_in").is_some_and(|value| scalar(value) == "true");

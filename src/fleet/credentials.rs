@@ -27,7 +27,7 @@ impl FleetTarget {
 /// agent has the same name as the built-in agent, it would receive the credentials instead. In that
 /// case, each target with credentials must list its agents explicitly.
 pub(super) fn check_credentials(fleet: &Fleet, problems: &mut Problems) {
-    if !fleet.agents.iter().any(|agent| agent.name.as_str() == BUILT_IN && !agent.is_built_in()) {
+    if !fleet.agents.iter().any(|agent| agent.name.names_built_in() && !agent.is_built_in()) {
         return;
     }
     for (index, target) in fleet.targets.iter().enumerate() {

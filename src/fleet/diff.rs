@@ -7,7 +7,6 @@ use super::Fleet;
 
 use crate::base::text::limit_lines;
 use crate::config::schema::{Entry, settings_with_secrets};
-use crate::model::maintenance::Pattern;
 
 /// Maximum number of changes listed. Any others are only counted.
 const LINES_MAX: usize = 10;

@@ -11,7 +11,6 @@ use std::slice;
 use super::settings::{TITLE_LEN_MAX, check_single_line};
 use super::zones::ZONE_EXPECTED;
 use super::{Catalogue, CatalogueTarget, FORGOTTEN, Fleet, FleetTarget};
-use crate::fleet::BUILT_IN;
 use crate::model::wording::MANAGERS_SITE;
 use crate::model::{DownWhen, QuickHash};
 
@@ -43,7 +42,7 @@ pub struct FleetGroup {
 impl FleetGroup {
     /// Returns the title that the group gives to the site of one of its agents, if it gives any.
     pub fn site_title(&self, agent: &Name) -> Option<String> {
-        let is_built_in = agent.as_str() == BUILT_IN;
+        let is_built_in = agent.names_built_in();
         match (&self.title, self.agents.len()) {
             (Some(title), 1) => Some(title.clone()),
             (None, 1) if is_built_in || self.name != *agent => Some(self.name.to_string()),
@@ -485,7 +484,7 @@ impl Fleet {
         let groups = self.groups.iter().filter(|group| group.agents.contains(agent));
         let groups: Vec<_> = groups.filter(|group| may_know(&group.name)).collect();
         let title = if let [only] = groups[..] { only.site_title(agent) } else { None };
-        let name = if agent.as_str() == BUILT_IN { MANAGERS_SITE } else { agent.as_str() };
+        let name = if agent.names_built_in() { MANAGERS_SITE } else { agent.as_str() };
         title.unwrap_or_else(|| name.to_string())
     }
 

@@ -304,7 +304,7 @@ impl Fleet {
         let is_only_agent =
             matches!(&self.agents[..], [only] if only.name == *agent && !only.is_implied);
         let remedy = format!("let another one join first, with {}", hint::manager("invite NAME"));
-        (is_only_agent && agent.as_str() == BUILT_IN)
+        (is_only_agent && agent.names_built_in())
             .then(|| (format!("{agent} is the only agent"), remedy))
     }
 

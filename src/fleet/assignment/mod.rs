@@ -29,7 +29,7 @@ use std::sync::{Arc, LazyLock};
 pub use learn::{Location, Outcome, Sighting};
 pub use placement::Placements;
 
-use super::{BUILT_IN, Fleet, FleetAgent, FleetTarget};
+use super::{Fleet, FleetAgent, FleetTarget};
 use crate::base::secret::Secrecy;
 use crate::base::units::AddressScope;
 use crate::model::Name;
@@ -101,7 +101,7 @@ impl<'f> Roster<'f> {
             candidates,
             invited: fleet.invited.iter().map(candidate).collect(),
             customer_groups: customers.map(|group| &group.name).collect(),
-            has_fallback: all.all(|agent| agent.is_built_in() || agent.name.as_str() != BUILT_IN),
+            has_fallback: all.all(|agent| agent.is_built_in() || !agent.name.names_built_in()),
         }
     }
 
@@ -237,7 +237,7 @@ impl FleetTarget {
     pub fn probed_by(&self, agent: &Name) -> bool {
         match self.assigned_agents() {
             Some(list) => list.contains(agent),
-            None => !self.derived.skips_built_in || agent.as_str() != BUILT_IN,
+            None => !self.derived.skips_built_in || !agent.names_built_in(),
         }
     }
 }

@@ -8,7 +8,7 @@ use super::{Candidate, Location, Roster, Rule};
 use crate::base::json::{self, Field, Value, object_fields};
 use crate::base::keyword::words;
 use crate::base::units::{AddressScope, Cidr, Host};
-use crate::fleet::{BUILT_IN, Contact, Fleet, FleetAgent, FleetTarget};
+use crate::fleet::{Contact, Fleet, FleetAgent, FleetTarget};
 use crate::model::Name;
 
 words! {
@@ -95,7 +95,7 @@ impl Placement {
         }
         if !self.is_held() {
             let is_home = scope == Some(AddressScope::Own)
-                || holders.iter().any(|name| name.as_str() == BUILT_IN);
+                || holders.iter().any(|name| name.names_built_in());
             self.stage = if is_home { Stage::Home } else { Stage::Elsewhere };
             if scope != Some(AddressScope::Private) {
                 self.private_for = [&holders[..], &others].concat();

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 
 use super::Board;
 use crate::base::units::AddressScope;
-use crate::fleet::{BUILT_IN, Fleet, FleetTarget};
+use crate::fleet::{Fleet, FleetTarget};
 use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::silences::Whereabouts;
 use crate::model::Name;
@@ -68,7 +68,7 @@ impl Board {
             }
         }
 
-        let Some(&first) = agents.iter().min_by_key(|agent| agent.as_str() != BUILT_IN) else {
+        let Some(&first) = agents.iter().min_by_key(|agent| !agent.names_built_in()) else {
             return if has_address { Whereabouts::Elsewhere } else { Whereabouts::Unknown };
         };
         // In two houses, one private address is two devices.

@@ -15,7 +15,7 @@ use crate::base::sort::CompactSort;
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
 use crate::base::units::{AddressScope, format_age, format_count, format_latency};
-use crate::fleet::{BUILT_IN, Selection};
+use crate::fleet::Selection;
 use crate::manager::evaluate::blindness::LatestProbe;
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::health::State;
@@ -490,7 +490,7 @@ fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
         });
     }
 
-    let own = agents.iter().find(|agent| agent.name.as_str() == BUILT_IN);
+    let own = agents.iter().find(|agent| agent.name.names_built_in());
     let outage = own.and_then(|own| Some(own.outage()?.clause(own.place())));
     for agent in agents.iter_mut().filter(|agent| agent.line.is_manager_offline) {
         agent.managers_outage.clone_from(&outage);

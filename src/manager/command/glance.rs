@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::base::json::{self, Field, object_fields};
 use crate::base::text::{escape, limit_lines};
 use crate::base::units::format_latency;
-use crate::fleet::{BUILT_IN, Fleet};
+use crate::fleet::Fleet;
 use crate::manager::board::{AgentStatus, Perspective, Snapshot, State, TargetStatus};
 use crate::manager::command::editor::escaped_lines;
 use crate::manager::command::live::AskManager;
@@ -91,7 +91,7 @@ impl Glance {
 fn site_of(agent: &Name, fleet: &Fleet) -> String {
     match fleet.groups_of(agent).first() {
         Some(group) => group.to_string(),
-        None if agent.as_str() == BUILT_IN => "here".to_string(),
+        None if agent.names_built_in() => "here".to_string(),
         None => agent.to_string(),
     }
 }

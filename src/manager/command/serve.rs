@@ -11,7 +11,7 @@ use crate::agent::options::parse_flush_delay;
 use crate::base::error::Result;
 use crate::base::text::format_list;
 use crate::base::units::parse_size_at_least;
-use crate::fleet::{FleetAgent, KeyRule};
+use crate::fleet::KeyRule;
 use crate::manager::board::{AgentStatus, MAX_LISTED_NAMES, State};
 use crate::manager::command::args::{self, MONITORING, key_rule, startup_fleet_path};
 use crate::manager::command::menu::first_file::{self, FirstFile, Start};

@@ -14,7 +14,7 @@ use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, pluralize};
 use crate::config::settings;
 use crate::fleet::edit::Section;
-use crate::fleet::{Fleet, FleetAgent, FleetTarget};
+use crate::fleet::{Fleet, FleetTarget};
 use crate::manager::board::{AgentStatus, Perspective, Snapshot, State, TargetStatus};
 use crate::manager::command::alert_status::alert_table;
 use crate::manager::command::args::{self, DATA, JSON};

@@ -11,7 +11,6 @@ use super::downtime::{OUTAGE_MIN, leading_up_to};
 use super::health::State;
 use super::site::{SiteCause, SiteTimeline};
 use super::timeline::{StateChange, Timeline, periods, periods_in};
-use crate::fleet::BUILT_IN;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{DownWhen, Name, Wall};
@@ -22,7 +21,7 @@ pub const SITE_LOSS_MIN: Duration = Duration::from_secs(120);
 /// Returns whether `agent` stands for a site, and is more than a point of view. It does if it is among
 /// the `grouped` agents, or is the manager's own beside them.
 pub fn is_site<'n>(agent: &Name, mut grouped: impl Iterator<Item = &'n Name>) -> bool {
-    grouped.any(|member| member == agent || agent.as_str() == BUILT_IN)
+    grouped.any(|member| member == agent || agent.names_built_in())
 }
 
 /// Returns whether a site can lose a target with this quorum. A user who has chosen how many agents must

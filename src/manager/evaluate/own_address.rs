@@ -10,7 +10,6 @@
 use super::health::State;
 use super::row::RowRecord;
 use super::timeline::{Timeline, keep_latest};
-use crate::fleet::BUILT_IN;
 use crate::model::maintenance::Span;
 use crate::model::note::Note;
 use crate::model::stats::Spans;
@@ -87,7 +86,7 @@ impl Voter {
         }
         let first_response = timeline.changes.iter().find(|(_, state)| state.responds());
         let reached_at = first_response.map(|(at, _)| *at).into_iter().chain(reached_at).min();
-        Some(Voter { at_own_address, is_remote: agent.as_str() != BUILT_IN, reached_at })
+        Some(Voter { at_own_address, is_remote: !agent.names_built_in(), reached_at })
     }
 
     /// Returns whether `vote` is the failure of an agent that used to reach the target over the network.

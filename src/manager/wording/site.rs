@@ -6,7 +6,6 @@ use std::time::Duration;
 use super::style::{duration_suffix, spaced_latency};
 use crate::base::text::{format_list, with_cause};
 use crate::base::units::{AddressScope, Family};
-use crate::fleet::BUILT_IN;
 use crate::manager::board::{
     AWAY_AFTER, Board, LiveAgent, MAX_LISTED_NAMES, NOT_DELIVERING, Names, VisibleTrouble,
     visible_trouble,
@@ -179,7 +178,7 @@ impl SiteText<'_> {
             },
             _ => return None,
         };
-        let is_own = name.as_str() == BUILT_IN && !names.is_log();
+        let is_own = name.names_built_in() && !names.is_log();
         Some(if is_own { format!("the manager {state}") } else { format!("agent {name} {state}") })
     }
 
@@ -305,9 +304,7 @@ impl SiteText<'_> {
         let others = board.agents.all().filter(|other| *other != agent);
         let (down, fine): (Vec<&LiveAgent>, Vec<&LiveAgent>) = others
             .map(|other| &board.agents[other])
-            .filter(|other| {
-                other.name.as_str() != BUILT_IN && names.audience.has_agent(&other.name)
-            })
+            .filter(|other| !other.name.names_built_in() && names.audience.has_agent(&other.name))
             .partition(|other| is_down(other, now));
         let list = |is_listed: &dyn Fn(&LiveAgent) -> bool| {
             let listed = down.iter().filter(|site| is_listed(site));
@@ -395,7 +392,7 @@ pub(super) fn line_conditions(board: &Board, change: &Change, now: Wall) -> Vec<
 
 /// Returns whether the built-in agent has evidence that the manager's own line works.
 fn is_own_line_up(board: &Board, now: Wall) -> bool {
-    let own = board.agents.all().find(|agent| board.agents[*agent].name.as_str() == BUILT_IN);
+    let own = board.agents.all().find(|agent| board.agents[*agent].name.names_built_in());
     own.is_some_and(|own| {
         !is_down(&board.agents[own], now) && board.agents.line(own, now).state != LineState::Unknown
     })

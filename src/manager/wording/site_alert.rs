@@ -9,7 +9,6 @@ use super::site_episode::{Remainder, describe_extents, noun};
 use super::style::{has_one_site, spaced_latency};
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
-use crate::fleet::BUILT_IN;
 use crate::manager::evaluate::site::{SiteCause, SiteOutage};
 use crate::model::alert::{Condition, Subject};
 use crate::model::symptom::{Grade, LossPlace};
@@ -34,7 +33,7 @@ impl SiteText<'_> {
     }
 
     fn is_own_site(&self) -> bool {
-        self.change.subject.name().as_str() == BUILT_IN
+        self.change.subject.name().names_built_in()
     }
 
     /// Returns the site's title, without a semicolon that would end the news.

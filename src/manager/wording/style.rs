@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use crate::base::units::{format_incident_length, format_latency, format_spaced_length, millis};
-use crate::fleet::BUILT_IN;
 use crate::manager::board::{Board, Names};
 use crate::model::alert::{Change, Condition};
 use crate::model::wording::Status;
@@ -34,7 +33,7 @@ impl Names<'_> {
 
 /// Returns whether the manager's own site is the only one, so that an alert need not name it.
 pub(super) fn has_one_site(board: &Board) -> bool {
-    board.agents.all().all(|agent| board.agents[agent].name.as_str() == BUILT_IN)
+    board.agents.all().all(|agent| board.agents[agent].name.names_built_in())
 }
 
 /// Returns a message suffix that states how long the previous problem lasted, such as ` after 30s`,

@@ -3,7 +3,6 @@
 use super::style::has_one_site;
 use crate::base::text::format_list;
 use crate::base::units::AddressScope;
-use crate::fleet::BUILT_IN;
 use crate::manager::board::{Board, LiveRow, MAX_LISTED_NAMES, Names};
 use crate::manager::evaluate::layout::TargetNo;
 use crate::model::wording::MANAGERS_SITE;
@@ -34,7 +33,7 @@ fn describe_place(board: &Board, row: &LiveRow, site: &str) -> String {
     let is_job = row.target.kind.is_heartbeat();
     let is_device = row.scope() == Some(AddressScope::Private);
     // A job that reports to the manager, or a server that only it checks, can be anywhere.
-    let is_anywhere = row.agent.as_str() == BUILT_IN && !is_device;
+    let is_anywhere = row.agent.names_built_in() && !is_device;
     if has_one_site(board) || is_anywhere || site == MANAGERS_SITE {
         return String::new();
     }

@@ -618,7 +618,7 @@ impl Receiver {
 
 fn reports_own_outage(message: &Notification) -> bool {
     message.events.iter().any(|event| {
-        event.is.condition == Condition::UplinkDown && event.subject.name().as_str() == BUILT_IN
+        event.is.condition == Condition::UplinkDown && event.subject.name().names_built_in()
     })
 }
 

@@ -8,7 +8,7 @@ use super::origin::Origin;
 use super::site_alerts::SiteAlerts;
 use super::site_history::SiteHistory;
 use crate::base::units::Cidr;
-use crate::fleet::{AgentNames, BUILT_IN, Catalogue, Fleet, FleetAgent, Matcher};
+use crate::fleet::{AgentNames, Catalogue, Fleet, FleetAgent, Matcher};
 use crate::link::protocol::{KEEPALIVE_INTERVAL_S, TargetNow};
 use crate::manager::board::announced::Announced;
 use crate::manager::board::rows::{LiveRow, RowResult, Rows};
@@ -433,7 +433,7 @@ impl LiveAgent {
     }
 
     pub fn is_built_in(&self) -> bool {
-        self.name.as_str() == BUILT_IN
+        self.name.names_built_in()
     }
 
     /// Returns whether the agent connects from outside the manager's network.

@@ -13,8 +13,8 @@ use crate::base::units::Host;
 use crate::config::{Exchange, PROBLEMS_MAX, quoted};
 use crate::fleet::edit::{Setting, fail_on_problems};
 use crate::fleet::{
-    BUILT_IN, Fleet, FleetAgent, FleetTarget, NO_PORT, Placements, RowTraits, SCHEMES_HINT,
-    Service, SkipReason, USES_UDP, default_name_for, has_udp_scheme, naming, require_interface,
+    BUILT_IN, Fleet, FleetTarget, NO_PORT, Placements, RowTraits, SCHEMES_HINT, Service,
+    SkipReason, USES_UDP, default_name_for, has_udp_scheme, naming, require_interface,
     unspoken_scheme, url_problem,
 };
 use crate::model::{CheckKind, Name, TargetAddress};
@@ -521,7 +521,7 @@ fn has_namesake_on_host(named: &HashSet<(String, HostKey)>, row: &Service) -> bo
 
 /// Returns whether `target` or its group lists the built-in agent.
 fn names_built_in(target: &FleetTarget) -> bool {
-    target.probers().into_iter().flatten().any(|agent| agent.as_str() == BUILT_IN)
+    target.probers().into_iter().flatten().any(|agent| agent.names_built_in())
 }
 
 /// Returns the targets that are indexed under `key`.
@@ -549,7 +549,7 @@ fn twin_at_home<'f>(
     let name = row.group.as_ref()?;
     let group = fleet.groups.iter().find(|it| it.name == *name && !it.agents.is_empty());
     let is_elsewhere =
-        group.is_some_and(|it| it.agents.iter().all(|agent| agent.as_str() != BUILT_IN));
+        group.is_some_and(|it| it.agents.iter().all(|agent| !agent.names_built_in()));
     if is_elsewhere || address.kind.is_heartbeat() {
         return None;
     }

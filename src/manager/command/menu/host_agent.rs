@@ -20,7 +20,7 @@ use crate::base::text::{encoding, format_list};
 use crate::base::units::HostPort;
 use crate::base::{hint, json};
 use crate::fleet::edit::{Section, Selector, Setting};
-use crate::fleet::{BUILT_IN, Contact, Fleet, FleetAgent};
+use crate::fleet::{Contact, Fleet, FleetAgent};
 use crate::manager::board::MAX_LISTED_NAMES;
 use crate::manager::command::control_client::FREE_AGENT;
 use crate::manager::fleet_file::{self, absolute_path, is_same_file};
@@ -300,7 +300,7 @@ fn add_agent(fleet: &mut Fleet, agent: &HostAgent, takes_over: bool) {
 
 /// Returns `name`, with a suffix if `fleet` has an agent that is called so.
 fn unused_name(fleet: &Fleet, name: Name) -> Name {
-    let is_used = name.as_str() == BUILT_IN || fleet.all_agents().any(|agent| agent.name == name);
+    let is_used = name.names_built_in() || fleet.all_agents().any(|agent| agent.name == name);
     match format!("{name}-2").parse() {
         Ok(longer) if is_used => unused_name(fleet, longer),
         _ => name,

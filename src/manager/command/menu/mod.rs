@@ -27,7 +27,7 @@ use std::sync::Arc;
 use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::time_zone::Zone;
-use crate::fleet::{FleetAgent, KeyRule};
+use crate::fleet::KeyRule;
 use crate::manager::command::list_file::List;
 use crate::manager::command::live::{self, AskManager, OtherInput};
 use crate::manager::command::{add, control_client, glance};

@@ -1,8 +1,8 @@
 //! Names what a group leaves behind when its targets are removed, so that a former customer isn't paged.
 
 use crate::base::hint;
+use crate::fleet::Fleet;
 use crate::fleet::edit::{Section, Selector};
-use crate::fleet::{BUILT_IN, Fleet};
 use crate::model::Name;
 use crate::model::maintenance::Pattern;
 
@@ -19,7 +19,7 @@ pub(super) fn describe(fleet: &Fleet, words: &[String]) -> Vec<String> {
         members.append(&mut group.agents);
     }
     // These never leave their group, because an agent without one gets other people's targets.
-    members.retain(|agent| agent.as_str() != BUILT_IN && rest.groups_of(agent).is_empty());
+    members.retain(|agent| !agent.names_built_in() && rest.groups_of(agent).is_empty());
     let mut groups = Vec::new();
     for group in fleet.groups.iter().filter(|group| selects(&patterns, &group.name)) {
         let own = group.agents.iter().filter(|agent| members.contains(agent));

@@ -14,7 +14,6 @@ use crate::base::sort::CompactSort;
 use crate::base::text;
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_incident_length, pluralize};
-use crate::fleet::BUILT_IN;
 use crate::manager::board::{Board, Event, Perspective, Snapshot, TargetStatus};
 use crate::manager::view::line::worst_first;
 use crate::manager::view::locations::{StateClass, class};
@@ -183,7 +182,7 @@ fn header(snapshot: &Snapshot, columns: usize) -> StyledLine {
     let counts = count_targets(snapshot);
     let timed = format!("{}  {counts}", snapshot.zone.local(snapshot.now).second());
     let whole = match &snapshot.agents[..] {
-        [only] if only.name.as_str() == BUILT_IN => timed.clone(),
+        [only] if only.name.names_built_in() => timed.clone(),
         _ => format!("{timed}  {share}{}", pluralize(agents, "agent")),
     };
     let text = [whole, timed].into_iter().find(|it| text::width(it) <= columns).unwrap_or(counts);

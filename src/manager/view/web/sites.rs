@@ -15,7 +15,6 @@ use crate::base::html::{Html, element, html};
 use crate::base::sort::CompactSort;
 use crate::base::text::{capitalise, format_list, truncate};
 use crate::base::units::{format_spaced_length, millis, pluralize};
-use crate::fleet::BUILT_IN;
 use crate::manager::board::AgentStatus;
 use crate::manager::evaluate::site::{LineState, SiteOutage};
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident};
@@ -283,7 +282,7 @@ pub fn is_listed(change: &Change, sites: &[SiteReport]) -> bool {
     let had_no_contact = change.was.condition == Condition::Away;
     let relevant = sites
         .iter()
-        .filter(|site| site.name == *agent || (had_no_contact && site.name.as_str() == BUILT_IN));
+        .filter(|site| site.name == *agent || (had_no_contact && site.name.names_built_in()));
     let mut outages = relevant.flat_map(|site| &site.outages);
     outages.any(|outage| outage.within(span).is_some())
 }

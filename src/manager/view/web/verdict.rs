@@ -12,7 +12,6 @@ use crate::base::html::{Html, ToHtml, element, html};
 use crate::base::sort::CompactSort;
 use crate::base::text::capitalise;
 use crate::base::units::pluralize;
-use crate::fleet::BUILT_IN;
 use crate::manager::board::{AgentStatus, State};
 use crate::manager::view::line::{describe_recovery, problem_sentence, worst_first};
 use crate::manager::view::locations::{self, StateClass};
@@ -187,7 +186,7 @@ fn site_headline_among(view: &View, concern: Concern) -> Option<SiteHeadline<'_>
             && agent.managers_outage.is_none()
     });
     let mut down = sites.iter().copied().filter(|agent| agent.outage().is_some());
-    if let Some(own) = down.clone().find(|agent| agent.name.as_str() == BUILT_IN) {
+    if let Some(own) = down.clone().find(|agent| agent.name.names_built_in()) {
         return SiteHeadline::of(own);
     }
     let targets = view.targets.iter().filter(|target| target.overall.concern() == concern);
@@ -200,7 +199,7 @@ fn site_headline_among(view: &View, concern: Concern) -> Option<SiteHeadline<'_>
             let mut lost: Vec<&AgentStatus> =
                 view.lines().iter().filter(|agent| agent.is_lost).collect();
             lost.retain(|agent| affected.iter().any(|target| view.is_probed_by(target, agent)));
-            if lost.iter().any(|agent| agent.name.as_str() == BUILT_IN) {
+            if lost.iter().any(|agent| agent.name.names_built_in()) {
                 lost.retain(|agent| agent.managers_outage.is_none());
             }
             let site = if let [only] = lost[..] { Some(&only.name) } else { None };
@@ -216,7 +215,7 @@ fn site_headline_among(view: &View, concern: Concern) -> Option<SiteHeadline<'_>
 }
 
 fn is_own_site_down(view: &View) -> bool {
-    view.agents.iter().any(|agent| agent.name.as_str() == BUILT_IN && agent.outage().is_some())
+    view.agents.iter().any(|agent| agent.name.names_built_in() && agent.outage().is_some())
 }
 
 /// Formats a line for each site that has a problem, worst first. The site in the `headline` is not
