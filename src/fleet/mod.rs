@@ -206,7 +206,7 @@ impl Fleet {
         // have overwritten both with the values from the file.
         let wants_built_in = local.unwrap_or(listed.is_none());
         self.agents = listed.unwrap_or_default();
-        if wants_built_in && !self.agents.iter().any(FleetAgent::is_built_in) {
+        if wants_built_in && !self.has_built_in_agent() {
             self.agents.push(FleetAgent::built_in());
         }
     }
@@ -224,6 +224,20 @@ impl Fleet {
     /// Returns the active agent called `name`.
     pub(crate) fn agent(&self, name: &Name) -> Option<&FleetAgent> {
         self.agents.iter().find(|agent| agent.name == *name)
+    }
+
+    pub(crate) fn has_built_in_agent(&self) -> bool {
+        self.agents.iter().any(FleetAgent::is_built_in)
+    }
+
+    /// Returns whether any active agent is a program of its own, and not built into the manager.
+    pub(crate) fn has_separate_agents(&self) -> bool {
+        !self.agents.iter().all(FleetAgent::is_built_in)
+    }
+
+    /// Returns the group called `name`, if it has agents.
+    pub(crate) fn site_group(&self, name: &Name) -> Option<&FleetGroup> {
+        self.groups.iter().find(|group| group.name == *name && !group.agents.is_empty())
     }
 
     /// Returns whether there is only one agent and no group, so that sites need no mention.

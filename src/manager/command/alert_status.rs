@@ -97,7 +97,7 @@ fn outage_after(subject: &Subject, fleet: &Fleet) -> Option<Duration> {
     let own = if subject.names_target() {
         fleet.target(subject.name())?.outage_after
     } else {
-        fleet.agents.iter().find(|agent| agent.name == *subject.name())?.outage_after
+        fleet.agent(subject.name())?.outage_after
     };
     fleet.outage_after(own)
 }

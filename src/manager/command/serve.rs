@@ -251,7 +251,7 @@ fn log_events(core: &Core, mut last_logged: u64) -> ! {
 /// whether it logged the hint.
 fn log_local_probing_hint(core: &Core) -> bool {
     // This runs many times a second, and the agents' statuses are computed from all targets.
-    let has_built_in = core.fleet().agents.iter().any(FleetAgent::is_built_in);
+    let has_built_in = core.fleet().has_built_in_agent();
     if has_built_in || core.board().has_connected_agent() {
         return false;
     }

@@ -300,7 +300,7 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
 
 /// Returns lines about the agents that an edit leaves out.
 fn exclusion_hints(editor: &FleetEditor<'_>, before: &Fleet, after: &Fleet) -> Vec<String> {
-    if after.agents.iter().all(FleetAgent::is_built_in) {
+    if !after.has_separate_agents() {
         return Vec::new();
     }
     let mut after = after.clone();

@@ -251,7 +251,7 @@ pub fn local_probing_hint(core: &Core, agents: &[AgentStatus]) -> Option<String>
     let fleet = core.fleet();
     let is_gone =
         |agent: &AgentStatus| agent.is_lost && !agent.is_connected() && !agent.is_outdated();
-    let has_built_in = fleet.agents.iter().any(FleetAgent::is_built_in);
+    let has_built_in = fleet.has_built_in_agent();
     if fleet.targets.is_empty() || has_built_in || !agents.iter().all(is_gone) {
         return None;
     }

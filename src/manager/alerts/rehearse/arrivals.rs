@@ -60,7 +60,7 @@ impl Arrivals {
     pub fn new(data: &Path, fleet: &Fleet, span: Span) -> Result<Arrivals> {
         let mut histories = Vec::new();
         for (agent, id, dir) in replay::histories(data)? {
-            if !fleet.agents.iter().any(|configured| configured.name == agent) {
+            if fleet.agent(&agent).is_none() {
                 continue;
             }
             let state = AgentState::load(data, &agent)?;

@@ -212,7 +212,7 @@ impl AddOutcome {
         let first_new = fleet.targets.len() - self.added.len();
         let added = &fleet.targets[first_new..];
         self.warnings.clear();
-        if !added.is_empty() && !fleet.agents.iter().all(FleetAgent::is_built_in) {
+        if !added.is_empty() && fleet.has_separate_agents() {
             let is_obvious = hint::IS_IN_MENU.get() && fleet.is_single_site();
             let mut fleet = fleet.clone();
             fleet.targets.drain(..first_new);
@@ -397,7 +397,7 @@ pub(super) fn add_rows_to(
         }
     }
 
-    if fleet.agents.iter().any(FleetAgent::is_built_in) {
+    if fleet.has_built_in_agent() {
         outcome.missing_at_home = missing_at_home(fleet, index, &found_in_groups);
     }
     outcome.describe_new_targets(fleet, &Placements::default());
@@ -444,7 +444,7 @@ fn site_hints(fleet: &Fleet, placements: &Placements, is_dry_run: bool) -> Vec<S
     if let ([first, rest @ ..], [site, others @ ..]) = (&unplaced[..], &sites[..]) {
         let name = if rest.is_empty() { first.name.as_str() } else { "NAME" };
         let has_choice = first.assigned_agents().is_none_or(|agents| agents.len() > 1);
-        if has_choice && fleet.agents.iter().any(FleetAgent::is_built_in) {
+        if has_choice && fleet.has_built_in_agent() {
             let command = hint::manager(&format!("set {name} agents=local"));
             let how = if is_dry_run {
                 "use --set agents=local".into()
@@ -547,7 +547,7 @@ fn twin_at_home<'f>(
 ) -> Option<&'f FleetTarget> {
     let (address, exchange) = row.endpoint.as_ref().ok().filter(|_| row.is_named)?;
     let name = row.group.as_ref()?;
-    let group = fleet.groups.iter().find(|it| it.name == *name && !it.agents.is_empty());
+    let group = fleet.site_group(name);
     let is_elsewhere =
         group.is_some_and(|it| it.agents.iter().all(|agent| !agent.names_built_in()));
     if is_elsewhere || address.kind.is_heartbeat() {
@@ -597,10 +597,7 @@ fn new_target<'f>(
     let mut names = names::candidates(row, &address);
     let is_named = row.is_named || address.kind.is_heartbeat();
     let counts = |target: &&FleetTarget| match &target.group {
-        Some(group) if is_local => {
-            names_built_in(target)
-                || !fleet.groups.iter().any(|it| it.name == *group && !it.agents.is_empty())
-        }
+        Some(group) if is_local => names_built_in(target) || fleet.site_group(group).is_none(),
         group => row.group.is_none() || *group == row.group,
     };
     let find_same = |key: &str| {

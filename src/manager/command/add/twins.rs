@@ -27,7 +27,7 @@ pub(super) fn rule_out_other_sites(
         }
         for at in range {
             let (Some(group), Some(twin)) = (&rows[at].group, twins[at]) else { continue };
-            let site = fleet.groups.iter().find(|it| it.name == *group && !it.agents.is_empty());
+            let site = fleet.site_group(group);
             let is_same = match (&fleet.targets[twin].agents, site) {
                 (Some(agents), Some(site)) => agents.iter().any(|it| site.agents.contains(it)),
                 _ => majorities[&rows[at].group] > 0,

@@ -86,7 +86,7 @@ impl Menu<'_> {
         occasion: Occasion,
     ) -> io::Result<bool> {
         let Ok(fleet) = fleet_file::read(path) else { return Ok(false) };
-        let has_agents = !fleet.agents.iter().all(FleetAgent::is_built_in);
+        let has_agents = fleet.has_separate_agents();
         let missing = self.missing_agents(&fleet);
         let is_needed = !self.is_declined(path) && (!has_agents || !missing.is_empty());
         if occasion == Occasion::Results && !is_needed {

@@ -200,13 +200,13 @@ impl Menu<'_> {
     fn print_exit_hint(&self, console: &mut Console<'_>) -> io::Result<()> {
         let Some(core) = self.core else { return Ok(()) };
         let Some(path) = core.fleet_path() else { return Ok(()) };
-        let agents = &core.fleet().agents;
-        console.print_line(if agents.iter().any(FleetAgent::is_built_in) {
+        let fleet = core.fleet();
+        console.print_line(if fleet.has_built_in_agent() {
             "The manager has stopped, so it no longer probes targets or sends alerts."
         } else {
             "The manager has stopped, so it no longer sends alerts."
         })?;
-        if !agents.iter().all(FleetAgent::is_built_in) {
+        if fleet.has_separate_agents() {
             console.print_line(
                 "Running agents keep probing, and save their results until it is back.",
             )?;

@@ -77,7 +77,7 @@ pub(super) fn print_summary(editor: &FleetEditor<'_>, added: Option<&Added>) -> 
 /// Returns advice if the manager probes too few public hosts to recognise a failure of its own line.
 pub(super) fn public_hosts_hint(fleet: &Fleet) -> Option<String> {
     let count = count_public_hosts(fleet);
-    let probes_here = fleet.agents.iter().any(FleetAgent::is_built_in);
+    let probes_here = fleet.has_built_in_agent();
     let hosts = PUBLIC_HOSTS.iter().filter(|host| host.is_new_to(fleet));
     let words: Vec<String> = hosts.map(Offered::word).collect();
     let words = if words.is_empty() { "NAME=HOST".to_string() } else { words.join(" ") };
