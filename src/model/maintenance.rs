@@ -156,7 +156,7 @@ impl Zone {
     pub fn span(&self, local: Span) -> Span {
         let from = self.to_utc(local.from);
         let until = self.to_utc(local.until);
-        let duration = local.until.since(local.from);
+        let duration = local.length();
         Span { from, until: if until > from { until } else { from.after(duration) } }
     }
 }
@@ -196,8 +196,12 @@ impl Span {
         self.until.since(self.from)
     }
 
+    pub fn length_ms(self) -> u64 {
+        self.until.0.saturating_sub(self.from.0)
+    }
+
     pub fn middle(self) -> Wall {
-        Wall(self.until.0 - self.until.0.saturating_sub(self.from.0) / 2)
+        Wall(self.until.0 - self.length_ms() / 2)
     }
 
     /// Returns the intersection with `other`, or `None` if it is empty.

@@ -117,7 +117,7 @@ pub(super) fn unknown_agent(snapshot: &Snapshot, name: &str) -> Error {
 fn disconnection_table(spans: &[Span], zone: &Zone, columns: usize) -> String {
     let mut rows = Vec::new();
     for span in spans.iter().rev().take(LISTED_MAX) {
-        let lasted = format_incident_length(span.until.since(span.from));
+        let lasted = format_incident_length(span.length());
         let note = "the agent found no fault at its site";
         rows.push([zone.local(span.from).to_string(), lasted, note.to_string()]);
     }

@@ -50,9 +50,7 @@ pub fn losses(failures: impl Iterator<Item = Span>, reached: &Spans) -> Vec<Span
     let mut losses = Vec::new();
     for failure in failures {
         let parts = reached.within(failure);
-        losses.extend(
-            parts.filter(|part| *part == failure || part.until.since(part.from) >= SITE_LOSS_MIN),
-        );
+        losses.extend(parts.filter(|part| *part == failure || part.length() >= SITE_LOSS_MIN));
     }
     losses
 }
@@ -134,7 +132,7 @@ impl SiteRow<'_> {
                 outages.rfind(|it| it.cause == SiteCause::Host && it.until <= last.from);
             let counted =
                 earlier.iter().filter(|part| Some(part.from) >= power_cut.map(|it| it.until));
-            let earlier_downtime = counted.map(|part| part.until.since(part.from)).sum();
+            let earlier_downtime = counted.map(|part| part.length()).sum();
             own.push(OwnOutage {
                 span: Span { from: parts[0].from, until: last.until },
                 downtime: Span { from: last.from.before(earlier_downtime), until: last.until },

@@ -85,11 +85,8 @@ impl LineSamples {
             let first = self.0.partition_point(|(span, _)| span.until <= period.from);
             let samples = self.0[first..].iter().take_while(|(span, _)| span.from < period.until);
             for (span, summary) in samples {
-                let shorter = span.until.since(span.from).min(period.until.since(period.from));
-                if span
-                    .overlap(period)
-                    .is_some_and(|both| both.until.since(both.from) * 2 >= shorter)
-                {
+                let shorter = span.length().min(period.length());
+                if span.overlap(period).is_some_and(|both| both.length() * 2 >= shorter) {
                     total.merge(summary);
                 }
             }
@@ -168,7 +165,7 @@ impl LineStats {
         let Span { from: Wall(from), until } = period;
         let middle = period.middle();
         if window.contains(middle) {
-            let part_ms = (window.until.0 - window.from.0).div_ceil(PARTS);
+            let part_ms = window.length_ms().div_ceil(PARTS);
             let number = (middle.0 - window.from.0) / part_ms;
             let first = (Span { from: middle, until: middle }, QualitySummary::default());
             let (span, summary) = self.parts.entry(number).or_insert(first);

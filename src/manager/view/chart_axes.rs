@@ -55,7 +55,7 @@ impl TimeAxis {
         /// As many buckets as a printed page can show.
         const BUCKETS_MAX: u64 = 336;
         const BUCKET_MIN_MS: u64 = 10_000;
-        let period_ms = period.until.0.saturating_sub(period.from.0);
+        let period_ms = period.length_ms();
         let bucket_ms = period_ms.div_ceil(BUCKETS_MAX).max(BUCKET_MIN_MS);
         let width = period_ms.div_ceil(bucket_ms).max(1);
         let until = Wall(period.from.0 + width * bucket_ms);

@@ -27,10 +27,7 @@ impl Spans {
     pub fn insert(&mut self, span: Span) {
         let first = self.0.partition_point(|known| known.until < span.from);
         let end = self.0.partition_point(|known| known.from <= span.until);
-        let joined = self.0[first..end].iter().fold(span, |joined, known| Span {
-            from: joined.from.min(known.from),
-            until: joined.until.max(known.until),
-        });
+        let joined = self.0[first..end].iter().fold(span, |joined, known| joined.hull(*known));
         self.0.splice(first..end, [joined]);
     }
 
@@ -40,9 +37,7 @@ impl Spans {
 
     /// Returns how many milliseconds of `from..until` are in the set.
     pub fn overlap_ms(&self, from: Wall, until: Wall) -> u64 {
-        let reaching = self.after(from).iter().take_while(|span| span.from < until);
-        let within = reaching.filter_map(|span| span.overlap(Span { from, until }));
-        within.map(|span| span.until.0 - span.from.0).sum()
+        self.within(Span { from, until }).map(Span::length_ms).sum()
     }
 
     pub fn is_empty(&self) -> bool {
@@ -55,7 +50,7 @@ impl Spans {
     }
 
     pub fn total_ms(&self) -> u64 {
-        self.iter().map(|span| span.until.0 - span.from.0).sum()
+        self.iter().map(Span::length_ms).sum()
     }
 
     /// Returns whether all of `span` is in the set.

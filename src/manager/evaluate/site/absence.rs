@@ -80,10 +80,10 @@ impl Disconnection<'_> {
     fn has_paused(&self) -> bool {
         // Targets with longer intervals may not have missed a probe while the agent was paused.
         let Some(row) = self.rows.iter().min_by_key(|row| row.interval) else { return false };
-        let half = self.span.until.since(self.span.from) / 2;
+        let half = self.span.length() / 2;
         row.timeline.periods().any(|(period, state)| {
             let gap = period.overlap(self.span).filter(|_| state == State::Stale);
-            gap.is_some_and(|gap| gap.until.since(gap.from) >= half)
+            gap.is_some_and(|gap| gap.length() >= half)
         })
     }
 

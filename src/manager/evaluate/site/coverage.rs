@@ -82,7 +82,7 @@ pub(super) fn unmeasured(
     let known = measured.into_iter().chain(outages.iter().map(SiteOutage::span)).collect();
     let mut gaps = Vec::from(Spans::new(running.to_vec()).without(&Spans::new(known)));
     // After each start, an agent needs a moment to find its far ends.
-    gaps.retain(|gap| !has_measurements || gap.until.since(gap.from) >= SIGNIFICANT);
+    gaps.retain(|gap| !has_measurements || gap.length() >= SIGNIFICANT);
     gaps
 }
 
@@ -100,9 +100,7 @@ pub(super) fn unexplained(
     for span in Spans::new(unanswered).iter() {
         let length_min =
             if troubled.within(span).next().is_some() { SIGNIFICANT } else { Duration::ZERO };
-        parts.extend(
-            subtract(span, &down).into_iter().filter(|it| it.until.since(it.from) >= length_min),
-        );
+        parts.extend(subtract(span, &down).into_iter().filter(|it| it.length() >= length_min));
     }
     parts
 }

@@ -283,7 +283,7 @@ impl SiteContext {
         let mut spans: Vec<Span> = self.absences.iter().map(|absence| absence.span).collect();
         spans.retain(|span| {
             window.contains(span.until)
-                && span.until.since(span.from) >= SIGNIFICANT
+                && span.length() >= SIGNIFICANT
                 && outages.iter().all(|outage| outage.within(*span).is_none())
         });
         spans

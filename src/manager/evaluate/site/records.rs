@@ -241,7 +241,7 @@ impl SiteRecords {
                 run.unresolved_since = run.unresolved_since.or(since);
             }
             Body::Skip { why: SkipReason::Stall, .. }
-                if !follows_loss && pause.until.since(pause.from) >= SIGNIFICANT =>
+                if !follows_loss && pause.length() >= SIGNIFICANT =>
             {
                 self.outages.push(SiteOutage::new(pause, SiteCause::Unknown));
             }
@@ -484,7 +484,7 @@ impl Run {
     /// start of its `next` run. The boot ID of another machine says nothing about this one.
     fn gap_outages(&self, stopped_at: Wall, next: &Run, is_same_machine: bool) -> Vec<SiteOutage> {
         let gap = Span { from: stopped_at, until: next.first };
-        if gap.until.since(gap.from) < RESTART_MAX {
+        if gap.length() < RESTART_MAX {
             return Vec::new();
         }
         if !is_same_machine || next.boot.as_ref().is_none_or(|(id, _)| id.is_empty()) {

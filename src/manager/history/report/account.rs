@@ -393,7 +393,7 @@ impl<'w> Accountant<'w> {
             // end of an outage at slightly different times.
             let adjoins_outage =
                 down.contains(span.until) || down.contains(span.from.offset_by(-1));
-            if adjoins_outage && span.until.since(span.from) <= self.margin(label) {
+            if adjoins_outage && span.length() <= self.margin(label) {
                 continue;
             }
             parts.extend(counted.within(span));

@@ -33,7 +33,7 @@ pub fn build(
     let window = request.period;
     let scope = Scope::exact(window, fleet, request.now)?;
     let evaluated_at = scope.read.until;
-    let detailed = (window.until.since(window.from) < DETAILED_MAX).then_some(window);
+    let detailed = (window.length() < DETAILED_MAX).then_some(window);
     let agents = Some(agents_of_site(fleet, agent));
     let scope = Scope { agents, detailed_site: Some(agent.clone()), detailed, ..scope };
     let mut history = Replayed::evaluate(data, fleet, scope)?;

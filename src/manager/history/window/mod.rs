@@ -860,7 +860,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         // Results that are missing at the end of an ongoing outage may only be on their way.
         let unmeasured = periods_in(&changes, &[State::Stale, State::Unknown]);
         let gaps = unmeasured.within(span).filter(|gap| until.is_some() || gap.until < span.until);
-        let unmeasured_ms = gaps.map(|gap| gap.until.0 - gap.from.0).sum();
+        let unmeasured_ms = gaps.map(Span::length_ms).sum();
         Outage {
             target: target.clone(),
             from,

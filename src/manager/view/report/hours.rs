@@ -117,7 +117,7 @@ pub fn grid(findings: &LineFindings<'_>) -> Vec<Day> {
     let request = &findings.report.request;
     let zone = &request.zone;
     let period = request.period;
-    if period.until.0 - period.from.0 < PERIOD_MIN_MS || !findings.is_measured() {
+    if period.length_ms() < PERIOD_MIN_MS || !findings.is_measured() {
         return Vec::new();
     }
     let mut days = Vec::new();

@@ -2,7 +2,6 @@
 
 use super::hours::grid;
 use super::line_findings::LineFindings;
-use super::wording::span_ms;
 use crate::base::json::{Members, Object, document};
 use crate::manager::history::report::account::{MaintenanceEntry, PartialOutage};
 use crate::manager::history::report::goal::Verdict;
@@ -234,5 +233,5 @@ fn write_maintenance(o: &mut Object<'_>, entry: &MaintenanceEntry) {
 }
 
 fn write_span(o: &mut Object<'_>, span: Span) {
-    o.field("from", &span.from).field("until", &span.until).u64("duration_ms", span_ms(span));
+    o.field("from", &span.from).field("until", &span.until).u64("duration_ms", span.length_ms());
 }

@@ -138,7 +138,7 @@ impl<'r> LineFindings<'r> {
     /// Describes the time in which nothing is known about the line, because every far end was down.
     fn describe_unanswered(&self) -> Option<String> {
         let time = &self.site.unanswered;
-        let longest = time.iter().max_by_key(|span| span.until.since(span.from))?;
+        let longest = time.iter().max_by_key(|span| span.length())?;
         let subject = if time.iter().count() == 1 { "That" } else { "The longest such time" };
         Some(format!(
             " For another {}, no public host answered, so the internet may have been down. {subject} began {}.",

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use super::wording::span_ms;
 use crate::manager::evaluate::site::{SiteCause, SiteOutage};
 use crate::manager::history::report::Report;
 use crate::manager::history::report::account::PartialOutage;
@@ -38,7 +37,7 @@ impl<'r> Entry<'r> {
         Entry {
             from: span.from,
             until: Ok(span.until),
-            ms: span_ms(span),
+            ms: span.length_ms(),
             names,
             targets,
             kind,
@@ -149,7 +148,7 @@ impl Report {
             // Skip short periods before overlapping ones are merged. Otherwise, a target that was
             // unobserved only briefly would be listed as part of another target's long period.
             let gaps = target.ledger.unobserved();
-            for (span, cause) in gaps.filter(|(span, _)| span_ms(*span) >= LISTED_MIN_MS) {
+            for (span, cause) in gaps.filter(|(span, _)| span.length_ms() >= LISTED_MIN_MS) {
                 let gaps = by_group_and_cause.entry((&target.group, cause)).or_default();
                 gaps.push((span, vec![target.name.as_str()]));
             }

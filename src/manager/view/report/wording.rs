@@ -234,7 +234,7 @@ impl Report {
     /// Returns sentences that say when the targets were monitored that were added, moved or removed
     /// during the period, because their uptime covers only that time.
     fn describe_partial_coverage(&self) -> Vec<String> {
-        let period_ms = span_ms(Span { from: self.since, until: self.until });
+        let period_ms = Span::length_ms(Span { from: self.since, until: self.until });
         // Spans that differ only by seconds have the same description.
         let mut rows_by_time: BTreeMap<_, Vec<Row<'_>>> = BTreeMap::new();
         for row in
@@ -330,7 +330,7 @@ impl TargetReport {
         let mut totals = BTreeMap::new();
         for (span, cause) in self.ledger.unobserved() {
             for span in periods.within(span) {
-                *totals.entry(cause).or_default() += span_ms(span);
+                *totals.entry(cause).or_default() += span.length_ms();
             }
         }
         totals
@@ -351,10 +351,6 @@ pub(super) fn describe_no_incident(site: &SiteReport) -> &'static str {
     } else {
         "deleted"
     }
-}
-
-pub(super) fn span_ms(span: Span) -> u64 {
-    span.until.0 - span.from.0
 }
 
 /// Names an incident for a reader who doesn't know what an agent is.
