@@ -62,7 +62,7 @@ impl EmbeddedAgent {
     /// Opens an in-process connection, which the agent serves like any other link.
     pub fn connect(&self) -> Result<TcpStream> {
         let (manager_end, agent_end) =
-            listen::socket_pair().context(|| "connect to the built-in agent".to_string())?;
+            listen::socket_pair().context(|| "connect to the built-in agent")?;
         let agent = Arc::clone(&self.agent);
         threads::start("session", STACK_BYTES, move || serve(&agent, agent_end))?;
         Ok(manager_end)

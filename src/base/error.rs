@@ -4,6 +4,7 @@
 //! case and without a final period: `open /var/lib/x: permission denied`. The wording is for people
 //! only. Code that handles a particular failure tests the error's kind, never its text.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::{fmt, io};
 
@@ -117,16 +118,21 @@ impl std::error::Error for Error {
 
 /// Adds context to an error: the operation that failed and what it acted on, as in
 /// `open fleet.json: no such file`.
-pub trait Context<T> {
+pub trait Context<T>: Sized {
     /// Prefixes the error's message with `operation()` and a colon.
     ///
     /// The original error becomes the source of the new one and determines its kind.
-    fn context(self, operation: impl FnOnce() -> String) -> Result<T>;
+    fn context<S: AsRef<str>>(self, operation: impl FnOnce() -> S) -> Result<T>;
+
+    /// Like [`Context::context`], for an operation on the file or directory at `path`.
+    fn file_context(self, operation: &str, path: &Path) -> Result<T> {
+        self.context(|| format!("{operation} {}", path.display()))
+    }
 }
 
 impl<T, E: Into<Box<Source>>> Context<T> for std::result::Result<T, E> {
-    fn context(self, operation: impl FnOnce() -> String) -> Result<T> {
-        self.map_err(|cause| wrap(&operation(), cause.into()))
+    fn context<S: AsRef<str>>(self, operation: impl FnOnce() -> S) -> Result<T> {
+        self.map_err(|cause| wrap(operation().as_ref(), cause.into()))
     }
 }
 

@@ -350,7 +350,7 @@ impl Handshake {
             }
             None => line.as_bytes(),
         };
-        self.lines.source().write_all(bytes).context(|| "send the handshake".to_string())
+        self.lines.source().write_all(bytes).context(|| "send the handshake")
     }
 
     /// Reads the peer's first line. Returns `None` if the peer disconnects without sending

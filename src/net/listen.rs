@@ -58,7 +58,7 @@ pub fn bind(addr: SocketAddr) -> Result<TcpListener> {
 }
 
 pub fn local_addr(listener: &TcpListener) -> Result<SocketAddr> {
-    listener.local_addr().context(|| "ask for the bound address".to_string())
+    listener.local_addr().context(|| "ask for the bound address")
 }
 
 /// Returns this host's source address for outgoing traffic, in the address family of `any`.
@@ -69,7 +69,7 @@ pub fn outgoing_address(any: IpAddr) -> Result<IpAddr> {
         IpAddr::V4(_) => IpAddr::from([192, 0, 2, 1]),
         IpAddr::V6(_) => IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, 1]),
     };
-    source_address(any, remote).context(|| "find this host's address".to_string())
+    source_address(any, remote).context(|| "find this host's address")
 }
 
 /// Returns the address from which a socket that is bound to `any` reaches `remote`.

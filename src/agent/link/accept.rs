@@ -127,7 +127,7 @@ fn run(
     writer: ChannelWriter,
     observe: impl FnMut(&[u8]),
 ) -> Result<String> {
-    let closer = writer.stream.try_clone().context(|| "set up the connection".to_string())?;
+    let closer = writer.stream.try_clone().context(|| "set up the connection")?;
     let sending = Arc::clone(session);
     let sender = threads::start("send", STACK_BYTES, move || send(&sending, writer))?;
     let ended = session.read(reader, observe);

@@ -59,7 +59,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         let start = clock::mono();
         let result = deliver(&Dialer::new(&Resolver::default()), rule, &attempt, &fleet.base);
         let text = describe_result(rule, result, start);
-        Ok(render(args, text.context(|| "tested without a running manager".into())?))
+        Ok(render(args, text.context(|| "tested without a running manager")?))
     })
 }
 

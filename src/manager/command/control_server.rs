@@ -41,7 +41,7 @@ pub fn listen(core: &Arc<Core>) {
 
 /// Handles one request, encoded as a JSON array of words.
 fn handle_line(core: &Arc<Core>, line: &str) -> Result<String> {
-    let request = json::parse(line.as_bytes()).context(|| "read the request".to_string())?;
+    let request = json::parse(line.as_bytes()).context(|| "read the request")?;
     let words = Vec::<String>::read(&request)?;
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     handle_request(core, &words)

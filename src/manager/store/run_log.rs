@@ -150,7 +150,7 @@ impl Runs {
                 let len = files::stamp(self.file.path()).map_or(0, |stamp| stamp.bytes as usize);
                 disk::overwrite(self.file.path(), &self.with_trailer(text, len))
                     .map(drop)
-                    .context(|| format!("write {}", self.file.path().display()))
+                    .file_context("write", self.file.path())
             }
             result => result,
         }

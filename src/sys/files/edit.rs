@@ -108,7 +108,7 @@ pub fn compare_and_replace(
             }
         })
     };
-    replace().context(|| format!("write {}", path.display()))
+    replace().file_context("write", &path)
 }
 
 /// Writes `after` to `temp` and renames that to `path`, unless another writer has got there first.

@@ -60,8 +60,7 @@ impl FileOperation {
             // stderr.
             let _ = stdin.write_all(input);
         }
-        let output =
-            child.wait_with_output().context(|| "wait for the child process".to_string())?;
+        let output = child.wait_with_output().context(|| "wait for the child process")?;
         let message = String::from_utf8_lossy(&output.stderr);
         match (output.status.code(), message.trim_end()) {
             (Some(0), _) => Ok(Some(output.stdout)),
@@ -89,7 +88,7 @@ impl FileOperation {
             None if is_special_file => Ok(None),
             None => {
                 let read = io::stdin().read_to_end(&mut input);
-                read.context(|| "read the request".to_string()).and_then(|_| (self.1)(path, &input))
+                read.context(|| "read the request").and_then(|_| (self.1)(path, &input))
             }
         };
         match outcome {
@@ -159,8 +158,7 @@ impl Owner {
     /// Spawns this program with piped standard streams and no controlling terminal. `columns` is the
     /// width to which it should fit its output.
     fn start(&self, args: &[OsString], columns: Option<usize>) -> Result<Child> {
-        let executable =
-            std::env::current_exe().context(|| "locate this program's executable".to_string())?;
+        let executable = std::env::current_exe().context(|| "locate this program's executable")?;
         let mut command = if has_terminal() {
             let mut setsid = Command::new("setsid");
             setsid.arg(&executable);

@@ -71,7 +71,7 @@ impl StateFile {
         parse: impl FnOnce(&[u8]) -> Result<T, String>,
     ) -> Result<Option<T>> {
         let parsed = self.parse(parse)?.transpose();
-        parsed.context(|| format!("read {}", self.path.display()))
+        parsed.file_context("read", &self.path)
     }
 
     /// Like [`StateFile::read`], but returns the bytes unparsed.

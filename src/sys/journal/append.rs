@@ -57,10 +57,10 @@ impl SyncJob {
 
     fn sync(&self) -> Result<()> {
         for (file, path, _) in &self.files {
-            file.sync_data().context(|| format!("sync {}", path.display()))?;
+            file.sync_data().file_context("sync", &path)?;
         }
         if self.has_fresh {
-            disk::sync_dir(&self.dir).context(|| format!("sync {}", self.dir.display()))?;
+            disk::sync_dir(&self.dir).file_context("sync", &self.dir)?;
         }
         Ok(())
     }
@@ -229,7 +229,7 @@ impl Appender {
         }
         let open = self.open.as_mut().expect("the segment was opened above");
         let result = (&*open.file).write_all(self.lines.as_bytes());
-        result.context(|| format!("write {}", open.path.display()))?;
+        result.file_context("write", &open.path)?;
         open.bytes += self.lines.len() as u64;
         let bytes = open.bytes;
         self.unsynced_bytes += self.lines.len();
@@ -245,12 +245,12 @@ impl Appender {
         let base = self.written;
         let path = self.dir.join(base.file_name());
         let header_line = base.line();
-        let mut file = disk::create(&path).context(|| format!("create {}", path.display()))?;
+        let mut file = disk::create(&path).file_context("create", &path)?;
         if let Err(error) = file.write_all(header_line.as_bytes()) {
             // Remove the segment file, which has no complete header. Otherwise, readers could
             // mistake it for the start of the agent's records.
             let _ = disk::remove(&path);
-            return Err(error).context(|| format!("write {}", path.display()));
+            return Err(error).file_context("write", &path);
         }
         let bytes = header_line.len() as u64;
         let segment = Segment { path: path.clone(), header: base, last: base.last, bytes };

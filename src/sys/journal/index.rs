@@ -43,7 +43,7 @@ impl Segment {
     pub fn checksum(&self, seq: u64) -> Result<Option<String>> {
         for tail_bytes in [LINE_BYTES_MAX as u64, u64::MAX] {
             let mut scanner = Scanner::open(&self.path, seq)?;
-            scanner.skip_to_last(tail_bytes).context(|| format!("read {}", self.path.display()))?;
+            scanner.skip_to_last(tail_bytes).file_context("read", &self.path)?;
             if let Item::Line(_, line) = scanner.item()? {
                 if self.header.thinned {
                     // Use `checksum_of`, which returns `None` for gap and summary records.
@@ -383,7 +383,7 @@ pub struct SegmentName {
 
 /// Lists the segment files in `dir`, oldest first. Other files are ignored.
 pub fn list_segments(dir: &Path) -> Result<Vec<SegmentName>> {
-    let found = disk::names(dir).context(|| format!("read {}", dir.display()))?;
+    let found = disk::names(dir).file_context("read", &dir)?;
     let named = found.into_iter().filter_map(|name| {
         let (order, epoch, first) = SegmentHeader::parse_name(&name)?;
         Some(SegmentName { name, order, epoch, first })
@@ -406,7 +406,7 @@ fn read_segment(
 ) -> Result<Option<(Segment, Totals)>> {
     let first = header_from_name.last + 1;
     let mut scanner = Scanner::open(path, first)?;
-    let metadata = disk::metadata(path).context(|| format!("stat {}", path.display()))?;
+    let metadata = disk::metadata(path).file_context("stat", &path)?;
     let SegmentHeader { epoch, last, .. } = header_from_name;
     let base = match scanner.base() {
         Some(base) if base.epoch == epoch && base.last == last => base,

@@ -31,11 +31,11 @@ pub(in crate::manager::command) const EXAMPLE: &str = r#"a valid file looks like
 pub(in crate::manager::command) fn read_list(input: impl Read) -> Result<String> {
     let limit = FLEET_BYTES_MAX as u64;
     let mut bytes = Vec::new();
-    input.take(limit + 1).read_to_end(&mut bytes).context(|| "read the list".into())?;
+    input.take(limit + 1).read_to_end(&mut bytes).context(|| "read the list")?;
     if bytes.len() > FLEET_BYTES_MAX {
         return Err(Error::new(format!("the list is longer than {}", format_size(limit))));
     }
-    let text = encoding::decode(&bytes).context(|| "read the list".into())?;
+    let text = encoding::decode(&bytes).context(|| "read the list")?;
     Ok(text.into_owned())
 }
 

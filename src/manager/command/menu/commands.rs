@@ -225,7 +225,7 @@ pub(super) fn print_command_outcome(
 /// Runs a command in a new process, and returns any output that it hasn't printed. Some commands become the owner of the
 /// data directory by replacing their process, which would end the menu.
 fn run_in_child(args: &Args) -> Result<String> {
-    let program = std::env::current_exe().context(|| "locate this program".to_string())?;
+    let program = std::env::current_exe().context(|| "locate this program")?;
     let mut command = Command::new(program);
     command.arg(args.program.command()).args(&args.words).stdin(Stdio::null());
     if io::stdout().is_terminal() {

@@ -45,7 +45,7 @@ impl Request {
         let console = &mut Console::new(&input, &mut output);
         let offered = offer::hosts(HostNetwork::read().and_then(|network| network.gateway()));
         for line in format!("{INTRODUCTION}\n\n{}", offer::describe(&offered)).lines() {
-            console.print_line(line).context(|| "write to the terminal".to_string())?;
+            console.print_line(line).context(|| "write to the terminal")?;
         }
         let (targets, accepted) = ask(console, TARGETS_PROMPT, |answer| {
             let (is_accepted, rest) = offer::split_answer(answer);

@@ -65,7 +65,7 @@ impl Store {
         let work = move || work(&store).unwrap_or_else(|error| store.end(&error));
         #[cfg(test)]
         let work = move || crate::sys::files::simulated::beside(work);
-        let queued = self.link.disk_queue.run(work).context(|| "store records".to_string());
+        let queued = self.link.disk_queue.run(work).context(|| "store records");
         if let Err(error) = queued {
             self.end(&error);
         }
@@ -207,7 +207,7 @@ impl Store {
                 store.end(&error);
             }
         });
-        started.context(|| "sync the history".to_string())
+        started.context(|| "sync the history")
     }
 
     /// Runs the fsync `job`, if there is one, and then acknowledges all durable records to the
