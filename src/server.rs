@@ -158,7 +158,7 @@ fn serve(stream: TcpStream, peer: SocketAddr, behaviour: &Behaviour) {
     let start = clock::mono();
     let outcome = match respond(&mut TimedStream::new(stream, start), behaviour) {
         Ok(()) => "closed".to_string(),
-        Err(error) => tidy_os_message(&error.to_string()),
+        Err(error) => tidy_os_message(&error),
     };
     if !behaviour.is_quiet {
         let duration = format_latency(micros(clock::mono().since(start)));

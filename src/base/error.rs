@@ -140,7 +140,7 @@ impl<T, E: Into<Box<Source>>> Context<T> for std::result::Result<T, E> {
 /// [`Context::context`], so it is compiled only once.
 fn wrap(operation: &str, source: Box<Source>) -> Error {
     let kind = ErrorKind::classify(&*source);
-    let message = format!("{operation}: {}", tidy_os_message(&source.to_string()));
+    let message = format!("{operation}: {}", tidy_os_message(&source));
     Error(Arc::new(Inner { kind, message, source: Some(source) }))
 }
 
@@ -148,8 +148,9 @@ fn wrap(operation: &str, source: Box<Source>) -> Error {
 ///
 /// Removes the ` (os error N)` suffix that std adds, and lower-cases the first letter unless the
 /// message starts with an acronym.
-pub fn tidy_os_message(text: &str) -> String {
-    let text = text.split_once(" (os error ").map_or(text, |(message, _)| message);
+pub fn tidy_os_message(error: &dyn fmt::Display) -> String {
+    let text = error.to_string();
+    let text = text.split_once(" (os error ").map_or(&*text, |(message, _)| message);
     let mut chars = text.chars();
     match chars.next() {
         Some(first) if !chars.as_str().starts_with(|c: char| c.is_ascii_uppercase()) => {

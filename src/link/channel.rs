@@ -128,9 +128,7 @@ impl ChannelReader {
                 Err(Error::new(format!("closed by the {peer}")))
             }
             Ok(LineEnd::Partial) => Err(Error::new(format!("closed by the {peer} within a line"))),
-            Err(error) if error.kind() != TimedOut => {
-                Err(Error::new(tidy_os_message(&error.to_string())))
-            }
+            Err(error) if error.kind() != TimedOut => Err(Error::new(tidy_os_message(&error))),
             // The read timed out, but the peer is not idle: it sent some data recently, even if
             // only part of a line. Keep the connection open.
             Err(_) if clock::mono() < self.stream().last_received.after(idle_timeout) => Ok(false),
@@ -375,7 +373,7 @@ impl Handshake {
             Err(error) if error.kind() == TimedOut => {
                 format!("no hello within {HANDSHAKE_TIMEOUT_S} s")
             }
-            Err(error) => format!("hello: {}", tidy_os_message(&error.to_string())),
+            Err(error) => format!("hello: {}", tidy_os_message(&error)),
         };
         Err(Error::new(message))
     }

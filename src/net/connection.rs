@@ -226,7 +226,7 @@ pub fn io_failure(operation: &str, error: &io::Error) -> Failure {
     let why = failure_kind_of(error);
     let cause = match why {
         FailureKind::Timeout => "timed out".to_string(),
-        _ => tidy_os_message(&error.to_string()),
+        _ => tidy_os_message(&error),
     };
     Failure { why, text: format!("{operation}: {cause}") }
 }

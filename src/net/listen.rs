@@ -173,7 +173,7 @@ pub fn serve_until<H>(
             // Ignore a peer that disconnected while it was waiting in the backlog.
             Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
             Err(error) => {
-                let cause = tidy_os_message(&error.to_string());
+                let cause = tidy_os_message(&error);
                 log::line(format_args!("accept a connection: {cause}; trying again"));
                 clock::sleep(ACCEPT_RETRY_DELAY);
             }

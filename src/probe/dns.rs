@@ -161,7 +161,7 @@ fn udp_failure(target: &Target, addr: SocketAddr, error: &io::Error) -> Result<F
 }
 
 fn describe(error: &io::Error) -> String {
-    tidy_os_message(&error.to_string())
+    tidy_os_message(&error)
 }
 
 /// Describes what is wrong with the reply in `message`, or returns `None` if it is the expected

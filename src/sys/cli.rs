@@ -341,7 +341,7 @@ pub fn exit_on_write_error(outcome: io::Result<()>) {
         Ok(()) => {}
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => std::process::exit(0),
         Err(error) => {
-            log::line(format_args!("write the output: {}", tidy_os_message(&error.to_string())));
+            log::line(format_args!("write the output: {}", tidy_os_message(&error)));
             std::process::exit(1);
         }
     }

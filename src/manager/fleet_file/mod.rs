@@ -33,7 +33,7 @@ pub use privacy::{exposure_warning, manager_of, must_stay_public};
 pub const READ: FileOperation = FileOperation("@read", |path, _| {
     if !files::exists(path) {
         // A dangling link is a mistake, and not the place for a new file.
-        files::resolve_link(path).file_context("read", &path)?;
+        files::resolve_link(path).file_context("read", path)?;
         return Ok(None);
     }
     files::read_bounded(path, FLEET_BYTES_MAX).map(Some)

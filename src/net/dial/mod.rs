@@ -309,7 +309,7 @@ fn connect_failure(
         format!("{address} ({})", addr.ip())
     };
     let class = ErrorClass::of(error);
-    let system_text = tidy_os_message(&error.to_string());
+    let system_text = tidy_os_message(&error);
     let cause = match (class, error.kind()) {
         (ErrorClass::Timeout, _) => {
             let whole_ms = (timeout.as_secs_f64() * 1000.0).round() as u64;

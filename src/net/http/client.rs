@@ -284,7 +284,7 @@ pub(super) fn describe_exchange_error(error: &ExchangeError, timeout: Duration) 
         ExchangeError::Send(error) | ExchangeError::Receive(MessageError::Io(error)) => {
             match error.kind() {
                 io::ErrorKind::TimedOut => format!("timed out after {}", format_duration(timeout)),
-                _ => tidy_os_message(&error.to_string()),
+                _ => tidy_os_message(&error),
             }
         }
         ExchangeError::Receive(MessageError::Truncated) => "closed without a response".to_string(),

@@ -153,7 +153,7 @@ fn complete_text(bytes: &[u8], status: Status) -> String {
 }
 
 fn explain_spawn_error(error: &io::Error) -> PingError {
-    let cause = tidy_os_message(&error.to_string());
+    let cause = tidy_os_message(&error);
     if is_exhaustion(error) {
         return PingError::Exhausted(format!("cannot start ping: {cause}"));
     }

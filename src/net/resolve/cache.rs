@@ -388,7 +388,7 @@ fn interpret_error(error: &io::Error) -> Result<&'static str, String> {
     let negative = by_code.map(|(_, answer)| *answer).or(by_text.map(|(_, answer)| *answer));
     let own =
         [SHORT_NAME_REJECTED, LOCAL_NAME_REJECTED, NO_DEVICE].into_iter().find(|own| *own == text);
-    negative.or(own).ok_or_else(|| format!("{NO_ANSWER}: {}", tidy_os_message(text)))
+    negative.or(own).ok_or_else(|| format!("{NO_ANSWER}: {}", tidy_os_message(&text)))
 }
 
 #[cfg(test)]

@@ -244,7 +244,7 @@ fn ask(
                     return Ok((reply, message));
                 }
                 Ok((reply, _)) => reply.code.to_string(),
-                Err(error) => tidy_os_message(&error.to_string()),
+                Err(error) => tidy_os_message(&error),
             };
             last_error = format!("name server {}: {cause}", server.ip());
         }

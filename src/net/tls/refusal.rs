@@ -105,7 +105,7 @@ impl FailedHandshake {
         }
 
         let mut kind = error.kind();
-        let mut text = crate::base::error::tidy_os_message(&error.to_string());
+        let mut text = crate::base::error::tidy_os_message(&error);
         if self.offer == Offer::Full && matches!(alert, Some(Alert(HANDSHAKE_FAILURE))) {
             kind = ErrorKind::InvalidData;
             text = "the server refuses every cipher: handshake_failure".to_string();

@@ -72,7 +72,7 @@ impl InteractiveConnection {
                 io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported => FailureKind::Local,
                 _ => FailureKind::Refused,
             };
-            let cause = tidy_os_message(&error.to_string());
+            let cause = tidy_os_message(&error);
             Failure { why, text: format!("connect to {path}: {cause}") }
         })?;
         let connection = Connection::new(TimedStream::new(stream, until));

@@ -108,7 +108,7 @@ pub fn compare_and_replace(
             }
         })
     };
-    replace().file_context("write", &path)
+    replace().file_context("write", path)
 }
 
 /// Writes `after` to `temp` and renames that to `path`, unless another writer has got there first.

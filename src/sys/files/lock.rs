@@ -53,7 +53,7 @@ pub fn try_lock(dir: &Path) -> Result<Option<DirLock>> {
     match system::acquire(&dir.join(LOCK)) {
         Ok(lock) => Ok(Some(lock)),
         Err(cause) if system::is_contended(&cause) => Ok(None),
-        Err(cause) => Err(cause).file_context("lock data directory", &dir),
+        Err(cause) => Err(cause).file_context("lock data directory", dir),
     }
 }
 

@@ -117,12 +117,12 @@ fn has_execute_bit(_: &fs::Metadata) -> bool {
 /// over `path`; then the directory is fsynced. If `path` is a symlink, its target is replaced. If
 /// writing fails, the old file is untouched and the temporary file is removed.
 pub fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
-    replace_atomically(path, bytes).file_context("write", &path)
+    replace_atomically(path, bytes).file_context("write", path)
 }
 
 /// Writes a file without fsync, for data that does not need to survive a power cut.
 pub fn write_unsynced(path: &Path, bytes: &[u8]) -> Result<()> {
-    disk::create(path).and_then(|mut file| file.write_all(bytes)).file_context("write", &path)
+    disk::create(path).and_then(|mut file| file.write_all(bytes)).file_context("write", path)
 }
 
 /// Returns the file that a write to `path` replaces: its target if it is a symlink, and otherwise
@@ -130,7 +130,7 @@ pub fn write_unsynced(path: &Path, bytes: &[u8]) -> Result<()> {
 pub fn resolve_link(path: &Path) -> io::Result<PathBuf> {
     let Ok(target) = fs::read_link(path) else { return Ok(path.to_path_buf()) };
     let resolved = fs::canonicalize(path).map_err(|cause| {
-        let cause = tidy_os_message(&cause.to_string());
+        let cause = tidy_os_message(&cause);
         io::Error::other(format!("it is a symlink to {}: {cause}", target.display()))
     })?;
     if !is_trusted(path) {
@@ -223,7 +223,7 @@ pub fn placeholder(bytes: usize) -> String {
 /// Creates a directory and any missing parents with mode 0700 on Unix. Existing directories are
 /// left unchanged.
 pub fn ensure_dir(path: &Path) -> Result<()> {
-    disk::make_dirs(path).file_context("create directory", &path)
+    disk::make_dirs(path).file_context("create directory", path)
 }
 
 /// Creates the data directory if necessary and locks it. Logs a warning if other users can access
@@ -243,14 +243,14 @@ pub fn open_data_dir(dir: &Path) -> Result<DirLock> {
 }
 
 pub fn remove_dir(path: &Path) -> Result<()> {
-    fs::remove_dir_all(path).file_context("remove", &path)
+    fs::remove_dir_all(path).file_context("remove", path)
 }
 
 /// Removes a file. Succeeds if the file does not exist.
 pub fn remove(path: &Path) -> Result<()> {
     match disk::remove(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            Err(error).file_context("remove", &path)
+            Err(error).file_context("remove", path)
         }
         _ => Ok(()),
     }
@@ -268,7 +268,7 @@ pub fn modified(path: &Path) -> Option<Wall> {
 pub fn list_dir(dir: &Path) -> Result<Vec<String>> {
     match disk::names(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        names => names.file_context("read", &dir),
+        names => names.file_context("read", dir),
     }
 }
 

@@ -151,7 +151,7 @@ impl Owner {
             Err(error) => error,
         };
         let dir = self.dir.display();
-        let cause = tidy_os_message(&error.to_string());
+        let cause = tidy_os_message(&error);
         Error::new(format!("act as user {} in {dir}: {cause}", self.uid))
     }
 
@@ -170,7 +170,7 @@ impl Owner {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command.spawn().map_err(|error| {
             let uid = self.uid;
-            let cause = tidy_os_message(&error.to_string());
+            let cause = tidy_os_message(&error);
             let alternative = command_line_with(&format!("sudo -u '#{uid}'"));
             Error::new(format!(
                 "start setsid, which isolates this terminal from user {uid}: {cause}; run this instead: {alternative}"

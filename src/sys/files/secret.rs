@@ -160,7 +160,7 @@ pub fn write_keys(path: &Path, keys: &[Key]) -> Result<()> {
     let text: String = keys.iter().map(Key::line).collect();
     write_new(path, text.as_bytes())
         .and_then(|()| sync_parent(path))
-        .file_context("write key file", &path)
+        .file_context("write key file", path)
 }
 
 /// The side of the agent-manager connection that a key file belongs to.

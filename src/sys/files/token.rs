@@ -24,7 +24,7 @@ const PASSWORD_FILE_BYTES_MAX: usize = 4096;
 pub fn read_token(path: &Path) -> Result<String> {
     // Allow for UTF-16: two bytes per character, a byte order mark and a CRLF.
     let bytes = read_private(path, "token file", 2 * TOKEN_LEN_MAX + 6)?;
-    let token = encoding::single_value(&bytes).file_context("token file", &path)?;
+    let token = encoding::single_value(&bytes).file_context("token file", path)?;
     let visible = token.bytes().all(|b| b.is_ascii_graphic());
     if visible && (TOKEN_LEN_MIN..=TOKEN_LEN_MAX).contains(&token.len()) {
         return Ok(token);
@@ -81,7 +81,7 @@ pub const STORE_SECRET: FileOperation = FileOperation("@store-secret", |path, se
 /// Fails like [`read_token`]. The message never includes the URL.
 pub fn read_url(path: &Path) -> Result<Endpoint<HttpUrl>> {
     let bytes = read_private(path, "webhook file", 2 * URL_LEN_MAX + 6)?;
-    encoding::single_value(&bytes).and_then(|url| url.parse()).file_context("webhook file", &path)
+    encoding::single_value(&bytes).and_then(|url| url.parse()).file_context("webhook file", path)
 }
 
 #[cfg(test)]

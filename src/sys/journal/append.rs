@@ -57,7 +57,7 @@ impl SyncJob {
 
     fn sync(&self) -> Result<()> {
         for (file, path, _) in &self.files {
-            file.sync_data().file_context("sync", &path)?;
+            file.sync_data().file_context("sync", path)?;
         }
         if self.has_fresh {
             disk::sync_dir(&self.dir).file_context("sync", &self.dir)?;

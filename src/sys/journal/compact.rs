@@ -65,7 +65,7 @@ pub fn shrink(path: &Path, text: &str) -> Result<()> {
     match files::replace(path, text.as_bytes()) {
         Err(error) if error.is_disk_full() => disk::overwrite(path, text.as_bytes())
             .and_then(|file| file.set_len(text.len() as u64))
-            .file_context("write", &path),
+            .file_context("write", path),
         done => done,
     }
 }

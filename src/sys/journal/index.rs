@@ -383,7 +383,7 @@ pub struct SegmentName {
 
 /// Lists the segment files in `dir`, oldest first. Other files are ignored.
 pub fn list_segments(dir: &Path) -> Result<Vec<SegmentName>> {
-    let found = disk::names(dir).file_context("read", &dir)?;
+    let found = disk::names(dir).file_context("read", dir)?;
     let named = found.into_iter().filter_map(|name| {
         let (order, epoch, first) = SegmentHeader::parse_name(&name)?;
         Some(SegmentName { name, order, epoch, first })
@@ -406,7 +406,7 @@ fn read_segment(
 ) -> Result<Option<(Segment, Totals)>> {
     let first = header_from_name.last + 1;
     let mut scanner = Scanner::open(path, first)?;
-    let metadata = disk::metadata(path).file_context("stat", &path)?;
+    let metadata = disk::metadata(path).file_context("stat", path)?;
     let SegmentHeader { epoch, last, .. } = header_from_name;
     let base = match scanner.base() {
         Some(base) if base.epoch == epoch && base.last == last => base,

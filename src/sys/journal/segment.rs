@@ -132,7 +132,7 @@ pub fn last_line(path: &Path) -> Result<Option<Vec<u8>>> {
 
 fn last_line_within(path: &Path, bytes: usize) -> Result<Option<Vec<u8>>> {
     let mut scanner = Scanner::open(path, 0)?;
-    scanner.skip_to_last(bytes as u64).file_context("read", &path)?;
+    scanner.skip_to_last(bytes as u64).file_context("read", path)?;
     let mut last = None;
     scanner.for_each(|_, line| {
         if let Some(line) = line {
@@ -181,7 +181,7 @@ pub struct Scanner {
 impl Scanner {
     /// Opens a segment at its start. Records numbered below `next` will be skipped.
     pub fn open(path: &Path, next: u64) -> Result<Scanner> {
-        let file = disk::open(path).file_context("open", &path)?;
+        let file = disk::open(path).file_context("open", path)?;
         Ok(Scanner {
             reader: LineReader::new(file, LINE_BYTES_MAX),
             next,
