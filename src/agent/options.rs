@@ -9,6 +9,7 @@ use super::known_managers::MANAGERS_MAX;
 use super::manager_watchdog::{AlertReceiver, DELIVERY_TIMEOUT};
 use super::{JOIN_HINT, http, spool};
 use crate::base::error::{Error, Result};
+use crate::base::text::Join;
 use crate::base::units::{
     AddressFilter, HostPort, HttpUrl, format_duration, parse_duration, parse_size_at_least,
 };
@@ -212,7 +213,7 @@ fn read_modules(path: &str) -> Result<Vec<ProbeModule>> {
     let bytes = files::read_bounded(Path::new(path), MODULES_BYTES_MAX)?;
     config::parse_modules(&bytes).map_err(|problems| {
         let lines = problems.iter().map(|problem| format!("{path}:{problem}"));
-        Error::new(lines.chain([EXAMPLE.to_string()]).collect::<Vec<_>>().join("\n"))
+        Error::new(lines.chain([EXAMPLE.to_string()]).join("\n"))
     })
 }
 

@@ -8,6 +8,7 @@ use std::fmt::Display;
 use std::ops::{Add, AddAssign};
 
 use super::text::escape_html;
+use crate::base::text::Join;
 
 /// Like `format!`, but returns [`Html`], and escapes every argument that is not `Html` already.
 ///
@@ -88,7 +89,7 @@ impl Html {
     /// Joins the parts that are not empty.
     pub fn join(parts: impl IntoIterator<Item = Html>, separator: &'static str) -> Html {
         let parts = parts.into_iter().map(Html::into_string).filter(|part| !part.is_empty());
-        Html(parts.collect::<Vec<_>>().join(separator))
+        Html(parts.join(separator))
     }
 
     /// Returns the text between the tags, which is still escaped.

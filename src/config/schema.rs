@@ -16,6 +16,7 @@ use super::unknown_keys::report_unknown_key;
 use super::{duration_in_range, integer_in_range, synonyms};
 use crate::base::json::{self, Field, Kind, Value, quote};
 use crate::base::secret::{Template, Written};
+use crate::base::text::Join;
 use crate::base::units::{format_duration, parse_human_duration, parse_seconds};
 use crate::model::Name;
 use crate::model::alert::{ServerUrl, UrlTemplate};
@@ -478,8 +479,7 @@ fn write_entries<T: Entry>(items: &[T]) -> String {
     if items.is_empty() {
         return "[]".to_string();
     }
-    let lines: Vec<String> =
-        non_default_members(items.iter().cloned()).map(spaced_object).collect();
+    let lines = non_default_members(items.iter().cloned()).map(spaced_object);
     format!("[ {} ]", lines.join(",\n"))
 }
 
@@ -617,12 +617,12 @@ pub fn members_of<T: Entry>(item: &T) -> impl Iterator<Item = (&'static str, Str
 /// Writes an object on one line, with spaces for readability. The values are JSON.
 pub fn spaced_object<'k>(members: impl IntoIterator<Item = (&'k str, String)>) -> String {
     let members = members.into_iter().map(|(key, json)| format!("{}: {json}", quote(key)));
-    format!("{{ {} }}", members.collect::<Vec<_>>().join(", "))
+    format!("{{ {} }}", members.join(", "))
 }
 
 /// Formats JSON values as an array on one line.
 pub fn spaced_list(items: impl Iterator<Item = String>) -> String {
-    format!("[{}]", items.collect::<Vec<_>>().join(", "))
+    format!("[{}]", items.join(", "))
 }
 
 /// Serializes `item` as a single line of JSON, with spaces for readability.

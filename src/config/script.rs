@@ -12,7 +12,7 @@ use super::parse_context::{ParseContext, scalar};
 use super::schema::{Entry, Keys, redacted_members, spaced_object, to_compact_json, to_json_line};
 use crate::base::json::{Kind, quote};
 use crate::base::secret::{Environment, Secrecy, Written, hide_sent};
-use crate::base::text::closest_match;
+use crate::base::text::{Join, closest_match};
 use crate::base::units::{Family, HostPort, is_host};
 use crate::model::http::HttpCheck;
 use crate::model::script::preset::{NAMES, Preset, is_preset_data};
@@ -86,8 +86,7 @@ impl Exchange {
         let can_upgrade =
             matches!(&self.script, Some(FleetScript::Preset(preset)) if supports_starttls(preset));
         if self.tls == Some(TlsMode::StartTls) && !can_upgrade && !script_starts_tls {
-            let presets: Vec<&str> =
-                NAMES.into_iter().filter(|name| supports_starttls(&Preset::new(name))).collect();
+            let presets = NAMES.into_iter().filter(|name| supports_starttls(&Preset::new(name)));
             let message =
                 format!("\"starttls\" requires one of these presets: {}", presets.join(", "));
             object.problem_at_key("tls", &message);

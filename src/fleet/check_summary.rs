@@ -2,6 +2,7 @@
 
 use super::FleetTarget;
 use crate::base::secret::Written;
+use crate::base::text::Join;
 use crate::base::units::{Host, HostPort, HttpUrl};
 use crate::config::script::FleetScript;
 use crate::model::http::Redirects;
@@ -81,8 +82,8 @@ impl FleetTarget {
 
 fn http_conditions(preset: &Preset) -> Vec<String> {
     let options = &preset.http;
-    let statuses: Vec<_> = preset.accepted_statuses().iter().map(ToString::to_string).collect();
-    let mut conditions = vec![format!("status {}", statuses.join(" or "))];
+    let statuses = preset.accepted_statuses().iter().join(" or ");
+    let mut conditions = vec![format!("status {statuses}")];
     conditions.extend(preset.body.as_ref().map(|text| format!("the text \"{text}\"")));
     conditions.extend(options.body_absent.as_ref().map(|text| format!("not the text \"{text}\"")));
     for test in options.json.iter().chain(&options.json_tests) {

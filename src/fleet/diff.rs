@@ -5,7 +5,7 @@ use std::fmt::Display;
 
 use super::Fleet;
 
-use crate::base::text::limit_lines;
+use crate::base::text::{Join, limit_lines};
 use crate::config::schema::{Entry, settings_with_secrets};
 
 /// Maximum number of changes listed. Any others are only counted.
@@ -69,8 +69,7 @@ impl Fleet {
         entries.extend(self.alerts.iter().map(|alert| labelled("alert", &alert.name, alert)));
         entries.extend(self.export.iter().map(|export| labelled("export", &export.name, export)));
         for window in self.maintenance.iter().filter(|window| !other.maintenance.contains(window)) {
-            let targets: Vec<&str> = window.targets.iter().map(Pattern::as_str).collect();
-            entries.extend([labelled("maintenance of", targets.join(", "), window)]);
+            entries.extend([labelled("maintenance of", window.targets.iter().join(", "), window)]);
         }
         entries.insert("defaults".to_string(), settings_with_secrets(&self.defaults));
         entries.insert("page".to_string(), settings_with_secrets(&self.page));

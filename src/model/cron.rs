@@ -7,7 +7,7 @@
 use std::str::FromStr;
 
 use super::Wall;
-use crate::base::text::display_as;
+use crate::base::text::{Join, display_as};
 use crate::base::time_zone::{Zone, number};
 use crate::base::units::{MONTHS, civil_from_days};
 
@@ -215,9 +215,9 @@ impl FromStr for Cron {
         if text.len() > LEN_MAX {
             return Err(format!("expected a cron schedule of at most {LEN_MAX} characters"));
         }
-        let mut text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let mut text = text.split_whitespace().join(" ");
         if let Some((others, weekdays)) = text.rsplit_once(' ') {
-            let items: Vec<String> = weekdays.split(',').map(end_range_on_seven).collect();
+            let items = weekdays.split(',').map(end_range_on_seven);
             text = format!("{others} {}", items.join(","));
         }
         if text.eq_ignore_ascii_case("@reboot") {

@@ -5,7 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use crate::base::json::{self, Field, Value};
-use crate::base::text::display_as;
+use crate::base::text::{Join, display_as};
 use crate::model::{NAME_LEN_MAX, Name, Wall};
 
 pub use crate::base::time_zone::Zone;
@@ -312,7 +312,7 @@ impl FromStr for Weekly {
 impl fmt::Display for Weekly {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let days = (0..7).filter(|day| self.days >> day & 1 == 1);
-        let days: Vec<&str> = days.map(|day| &DAYS[day][..SHORT_DAY_LEN]).collect();
+        let days = days.map(|day| &DAYS[day][..SHORT_DAY_LEN]);
         write!(f, "{} {}", days.join(","), self.times())
     }
 }

@@ -9,6 +9,7 @@ use super::definition::{
 };
 use super::template::{Part, describe_variables, has_variables, parse_parts};
 use super::{FreeText, HIDDEN, RequestPart, split_login};
+use crate::base::text::Join;
 
 /// Minimum length of a user name that may really be an access token.
 const TOKEN_BYTES_MIN: usize = 8;
@@ -125,7 +126,7 @@ pub fn export_secrets(target: &str, written: &str) -> String {
     let path = if WRITE_PATHS.contains(&path) && written.contains(path) { "" } else { path };
     let parameters =
         query.split('&').filter(|it| !(is_write_parameter(it) && written.contains(it)));
-    format!("{path}?{}", Vec::from_iter(parameters).join("&"))
+    format!("{path}?{}", parameters.join("&"))
 }
 
 /// Returns whether this is one of the [`WRITE_PARAMETERS`], with nothing but a name as its value.
@@ -155,7 +156,7 @@ fn hide_in_path(path: &str) -> String {
         Some((name, value)) if !matches!(value, "" | "=") => format!("{name}={HIDDEN}"),
         _ => HIDDEN.to_string(),
     });
-    format!("{path}?{}", parameters.collect::<Vec<_>>().join("&"))
+    format!("{path}?{}", parameters.join("&"))
 }
 
 fn template_parts(text: &str) -> Vec<Part<'_>> {

@@ -12,6 +12,7 @@ mod sentences;
 pub mod table;
 
 use std::borrow::{Borrow, Cow};
+use std::fmt::{Display, Write};
 
 pub use sentences::wrap_sentences;
 
@@ -44,7 +45,7 @@ fn escape_char(char: char) -> String {
 
 /// Like [`escape`], but preserves newlines.
 pub fn escape_lines(text: &str) -> String {
-    text.split('\n').map(escape).collect::<Vec<_>>().join("\n")
+    text.split('\n').map(escape).join("\n")
 }
 
 /// Sanitizes a screenful of terminal output that was rendered by another process.
@@ -161,6 +162,19 @@ fn edit_distance(a: &str, b: &str) -> usize {
 pub fn truncate(text: &str, max: usize) -> &str {
     (0..=max.min(text.len())).rev().find_map(|end| text.get(..end)).unwrap_or_default()
 }
+
+/// Joins the items of an iterator into one text, as `join` does for a slice.
+pub trait Join: Iterator<Item: Display> + Sized {
+    fn join(self, separator: &str) -> String {
+        let mut text = String::new();
+        for (index, item) in self.enumerate() {
+            let _ = write!(text, "{}{item}", if index == 0 { "" } else { separator });
+        }
+        text
+    }
+}
+
+impl<I: Iterator<Item: Display>> Join for I {}
 
 /// Lists up to `max` names and counts the rest: `a, b and 3 more`.
 pub fn format_list<S: Borrow<str>>(names: &[S], max: usize) -> String {

@@ -15,6 +15,7 @@ mod url_reference;
 use std::time::Duration;
 
 use crate::base::json::{Field, Value};
+use crate::base::text::Join;
 
 pub(crate) use address::refuse_variable_in_host;
 pub use address::{Family, HostPort};
@@ -428,7 +429,7 @@ pub(crate) fn format_age(age: Duration) -> String {
 pub fn format_count(n: u64) -> String {
     let digits = n.to_string();
     let parts = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy);
-    parts.collect::<Vec<_>>().join(",")
+    parts.join(",")
 }
 
 /// Formats a count followed by a singular or plural noun: `1 agent`, `2,000 agents`.

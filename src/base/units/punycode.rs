@@ -1,5 +1,6 @@
 //! Punycode encoding of internationalized host names (RFC 3492).
 
+use crate::base::text::Join;
 use std::borrow::Cow;
 
 /// Maximum length in bytes of a host name in dotted form (RFC 1035, section 2.3.4).
@@ -20,7 +21,7 @@ pub fn host_to_ascii(host: &str) -> Cow<'_, str> {
     {
         return host.into();
     }
-    host.split('.').map(label_to_ascii).collect::<Vec<_>>().join(".").into()
+    host.split('.').map(label_to_ascii).join(".").into()
 }
 
 fn label_to_ascii(label: &str) -> String {

@@ -6,6 +6,7 @@
 
 use super::Setting;
 use crate::base::json::{self, quote};
+use crate::base::text::Join;
 use crate::config::parse_context::{Problem, parse};
 use crate::config::schema::{Entry, compact_object, members_of};
 use crate::config::unknown_keys::{parse_with_advice, unknown_key_message};
@@ -109,7 +110,7 @@ impl Draft {
     /// Parses the draft. The error has one line for each problem.
     pub(super) fn finish<T: Entry>(&self) -> Result<T, String> {
         parse_with_advice(self.to_json().as_bytes(), |cx| cx.entry())
-            .map_err(|problems| problems.iter().map(describe).collect::<Vec<_>>().join("\n"))
+            .map_err(|problems| problems.iter().map(describe).join("\n"))
     }
 
     /// Stores the first reading of a typed value that its key accepts.
@@ -180,7 +181,7 @@ fn readings(key: &str, value: &str) -> Vec<String> {
     }
     for separators in [&[','][..], &[',', ' ']] {
         let items = value.split(separators).map(str::trim).filter(|item| !item.is_empty());
-        readings.push(format!("[{}]", items.map(quote).collect::<Vec<_>>().join(",")));
+        readings.push(format!("[{}]", items.map(quote).join(",")));
     }
     // `slow` needs a unit, because users are more likely to mean milliseconds than seconds.
     if key != "slow" && value.parse::<u32>().is_ok() {

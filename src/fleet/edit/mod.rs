@@ -20,7 +20,7 @@ use std::collections::HashSet;
 use super::{Contact, Fleet, FleetGroup};
 use crate::base::hint;
 use crate::base::json::quote;
-use crate::base::text::closest_match;
+use crate::base::text::{Join, closest_match};
 use crate::config::parse_context::quoted;
 use crate::config::schema::{Entry, to_json_line};
 use crate::config::unknown_keys::unknown_key_message;
@@ -310,8 +310,7 @@ fn blank_group(name: &Name) -> FleetGroup {
 
 /// Puts `subject` in front of each line of `error`.
 fn about(subject: &dyn std::fmt::Display, error: &str) -> String {
-    let lines: Vec<String> = error.lines().map(|line| format!("{subject}: {line}")).collect();
-    lines.join("\n")
+    error.lines().map(|line| format!("{subject}: {line}")).join("\n")
 }
 
 /// Like [`unknown_key_message`], but also suggests `defaults.interval` for `interval`.

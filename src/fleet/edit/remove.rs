@@ -6,6 +6,7 @@ use std::collections::HashSet;
 
 use super::{Section, Selector, fail_on_problems};
 use crate::base::hint;
+use crate::base::text::Join;
 use crate::fleet::{Contact, Fleet, FleetTarget};
 use crate::model::Name;
 use crate::model::maintenance::Pattern;
@@ -125,7 +126,7 @@ impl Fleet {
         let removed: HashSet<&Name> = removed.iter().map(|target| &target.name).collect();
         let change = |entry: String, key: &str, names: &[Name]| {
             let kept = names.iter().filter(|name| !removed.contains(name));
-            let kept = kept.map(Name::as_str).collect::<Vec<_>>().join(",");
+            let kept = kept.join(",");
             let command = hint::manager(&format!("set {entry} {key}={kept}"));
             format!("first change that with: {command}")
         };

@@ -14,6 +14,7 @@ use super::{
     Cell, Check, Exchange, HostPort, NO_HOST, NO_PORT, Notes, ROW, Role, Service, TargetAddress,
     USES_UDP, has_role, host,
 };
+use crate::base::text::Join;
 
 /// Status values that mark a port as blocked in a table of firewall rules.
 const BLOCKED: &str = "block blocked deny reject drop closed";
@@ -230,7 +231,7 @@ fn candidate_names(mut cells: Vec<Cell>, host: &str) -> Vec<String> {
 
 /// Returns a cell's text without any addresses.
 fn label_of(cell: &Cell) -> String {
-    let words: Vec<_> = cell.text.split_whitespace().filter(|word| !is_address(word)).collect();
+    let words = cell.text.split_whitespace().filter(|word| !is_address(word));
     let label = words.join(" ");
     // A Markdown link leaves its opening bracket behind.
     let label = label.strip_prefix('[').filter(|rest| !rest.contains(']')).unwrap_or(&label);

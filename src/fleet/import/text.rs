@@ -3,6 +3,7 @@
 use super::notes::{Notes, PROSE};
 use super::protect_passwords;
 use super::words::{is_address, is_digit, is_ip, is_one_of, strip_bullet};
+use crate::base::text::Join;
 
 /// The characters that may separate cells, in order of precedence.
 const SEPARATORS: [char; 4] = ['|', ';', '\t', ','];
@@ -10,8 +11,7 @@ const SEPARATORS: [char; 4] = ['|', ';', '\t', ','];
 /// Blanks the lines that enclose a block of code in Markdown.
 pub(super) fn without_fences(text: &str) -> String {
     let is_fence = |line: &str| line.trim().starts_with("```") && line.matches('`').count() == 3;
-    let lines: Vec<_> = text.lines().map(|line| if is_fence(line) { "" } else { line }).collect();
-    lines.join("\n")
+    text.lines().map(|line| if is_fence(line) { "" } else { line }).join("\n")
 }
 
 /// Removes comments, and turns links and line breaks within cells into separate words.

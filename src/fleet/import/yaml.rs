@@ -6,6 +6,7 @@
 
 use super::protect_passwords;
 use crate::base::json;
+use crate::base::text::Join;
 
 /// Maximum nesting of collections in each style, which bounds the recursion.
 const DEPTH_MAX: usize = 32;
@@ -129,7 +130,7 @@ fn split_quoted(text: &str) -> Option<(String, &str)> {
 
 /// Joins `lines` with a space, which ends a key or a word, and a line break, which locates errors.
 fn join(lines: &[Line]) -> String {
-    lines.iter().map(|line| line.text).collect::<Vec<_>>().join(" \n")
+    lines.iter().map(|line| line.text).join(" \n")
 }
 
 fn plain_scalar(text: &str) -> Node {

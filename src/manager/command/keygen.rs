@@ -5,6 +5,7 @@
 use std::path::Path;
 
 use crate::base::error::{Error, Result};
+use crate::base::text::Join;
 use crate::base::{hint, text};
 use crate::model::Name;
 use crate::model::key::{self, Key, Rights};
@@ -66,8 +67,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     }
     WRITE_KEYS.run(Path::new(out_path), contents.as_bytes())?;
 
-    let ids: Vec<String> = keys.iter().map(|key| key.id().to_string()).collect();
-    let ids = ids.join(" and ");
+    let ids = keys.iter().map(|key| key.id().to_string()).join(" and ");
     let file = text::escape(out_path);
     Ok(match agent {
         None => format!(

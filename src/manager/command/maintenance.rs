@@ -2,6 +2,7 @@
 
 use crate::base::error::Result;
 use crate::base::json;
+use crate::base::text::Join;
 use crate::base::units::pluralize;
 use crate::fleet::Fleet;
 use crate::fleet::edit::{Section, Selector, Setting};
@@ -120,6 +121,6 @@ fn list(fleet: &Fleet, pattern: &Pattern, is_json: bool) -> Result<String> {
 fn describe(windows: &[(Selector, Vec<Setting>)]) -> String {
     escaped_lines(windows.iter().map(|(entry, settings)| {
         let settings = settings.iter().map(|Setting { key, value }| format!("{key} = {value}"));
-        format!("{entry}: {}", settings.collect::<Vec<_>>().join("; "))
+        format!("{entry}: {}", settings.join("; "))
     }))
 }

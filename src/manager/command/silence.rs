@@ -5,7 +5,7 @@ use std::slice::from_ref;
 
 use crate::base::error::{Error, Result};
 use crate::base::json;
-use crate::base::text::{escape, table};
+use crate::base::text::{Join, escape, table};
 use crate::base::time_zone::Zone;
 use crate::base::units::parse_utc;
 use crate::config::PATTERNS_MAX;
@@ -178,7 +178,7 @@ fn unmuted_sites_hint(patterns: &[Pattern], fleet: &Fleet) -> String {
     if missing.is_empty() {
         return String::new();
     }
-    let missing = Vec::from_iter(missing).join(" ");
+    let missing = missing.iter().join(" ");
     format!("\n'*' leaves out the sites and their lines; to include them, add {missing}")
 }
 

@@ -10,6 +10,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::base::error::Result;
+use crate::base::text::Join;
 use crate::base::{hint, text};
 use crate::config::TARGETS_MAX;
 use crate::fleet::{Fleet, KeyRule};
@@ -71,7 +72,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         return Ok(String::new());
     }
     let targets = args.positionals().iter().map(|text| text.replace(char::is_whitespace, "="));
-    let add = hint::manager(&format!("add {}", targets.collect::<Vec<_>>().join(" ")));
+    let add = hint::manager(&format!("add {}", targets.join(" ")));
     Ok(format!("To keep watching: {add} && {}\n", hint::manager("serve")))
 }
 

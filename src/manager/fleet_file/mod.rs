@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf, absolute};
 use std::sync::Arc;
 
 use crate::base::error::{Context, Error, Result};
+use crate::base::text::Join;
 use crate::base::time_zone::Zone;
 use crate::base::units::format_size;
 use crate::base::{hint, memory, text};
@@ -210,7 +211,7 @@ pub fn check_edited(text: &str, path: &Path, rule: KeyRule) -> Result<Fleet> {
 
     find_problems(text.as_bytes(), path, rule, KeyFiles::Open).map_err(|found| {
         let lines = found.iter().map(|problem| describe_problem(text, problem));
-        Error::new(lines.collect::<Vec<_>>().join("\n"))
+        Error::new(lines.join("\n"))
     })
 }
 

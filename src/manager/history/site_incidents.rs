@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::sites::{LostTargets, SiteReport};
 use crate::base::sort::CompactSort;
 use crate::base::text::table::fitted_table;
-use crate::base::text::{format_list, with_cause};
+use crate::base::text::{Join, format_list, with_cause};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_length, millis};
 use crate::manager::evaluate::site::{SiteCause, SiteOutage, describe_trace, is_of_backup};
@@ -170,8 +170,7 @@ impl SiteIncident<'_> {
         if self.trace.len() <= described {
             return None;
         }
-        let hops: Vec<String> =
-            self.trace.iter().map(|Hop { hop, address }| format!("{hop} {address}")).collect();
+        let hops = self.trace.iter().map(|Hop { hop, address }| format!("{hop} {address}"));
         Some(format!("path: {}", hops.join(", ")))
     }
 }

@@ -12,7 +12,7 @@ use super::site::SiteText;
 use super::style::{duration_suffix, has_one_site};
 use super::viewpoints::describe_viewpoints;
 use super::wrong_answers::describe_wrong_answers;
-use crate::base::text::{format_list, with_cause};
+use crate::base::text::{Join, format_list, with_cause};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_duration, format_latency, millis};
 use crate::fleet::Selection;
@@ -503,7 +503,7 @@ fn describe_target(
             let last = latest_result(&rows).filter(|last| Duration::from_micros(last.us) >= limit);
             let latency = last.map(|last| format_latency(last.us));
             let limits = describe_slow_criteria(board.rows.rules(target), loss, format_duration);
-            let details: Vec<String> = latency.into_iter().chain(limits).collect();
+            let details = latency.into_iter().chain(limits);
             with_cause(&format!("{name} slow{observers}"), &details.join(", ")) + &suffix
         }
         _ => format!("{name} up{observers}{suffix}"),

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use super::style::{duration_suffix, spaced_latency};
-use crate::base::text::{format_list, with_cause};
+use crate::base::text::{Join, format_list, with_cause};
 use crate::base::units::{AddressScope, Family};
 use crate::manager::board::{
     AWAY_AFTER, Board, LiveAgent, MAX_LISTED_NAMES, NOT_DELIVERING, Names, VisibleTrouble,
@@ -45,7 +45,7 @@ pub(super) fn join_causes(causes: &[Cause], describe: impl Fn(&Cause) -> String)
         Some(evidence) => format!("{} ({evidence})", describe(cause)),
         None => describe(cause),
     });
-    (!causes.is_empty()).then(|| Vec::from_iter(clauses).join(", then "))
+    (!causes.is_empty()).then(|| clauses.join(", then "))
 }
 
 /// A change that concerns a site, and what is needed to put it into words.

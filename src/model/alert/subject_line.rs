@@ -1,7 +1,7 @@
 //! Sums up a notification in one line, which is often all that a phone shows.
 
 use super::{AlertEvent, Condition, EventKind, Notification, Subject};
-use crate::base::text;
+use crate::base::text::{self, Join};
 use crate::base::units::format_spaced_length;
 use crate::model::wording::{NAMES_RESOLVE_AGAIN, Problem, Remark};
 use crate::model::{Wall, millis};
@@ -31,7 +31,7 @@ impl Notification {
                 None => groups.push(vec![event]),
             }
         }
-        let parts: Vec<String> = groups.iter().map(|group| summarize(group, self.at)).collect();
+        let parts = groups.iter().map(|group| summarize(group, self.at));
         text::escape(&parts.join("; ")).into_owned()
     }
 }

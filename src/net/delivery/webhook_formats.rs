@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::base::html::Html;
 use crate::base::json::{self, Field};
-use crate::base::text;
+use crate::base::text::{self, Join};
 use crate::base::units::{HttpUrl, percent_encode, timestamp};
 use crate::model::alert::{
     AlertEvent, Condition, Labels, Notification, PayloadFormat, Subject, Urgency,
@@ -262,7 +262,7 @@ fn chat(message: &Notification, format: ChatFormat) -> String {
     let ending = signature(message).chars().map(format.escape).collect::<String>() + &last_line;
     let text = escape_and_truncate(&text, format.len_max - ending.len(), format.escape) + &ending;
     let quoted = match format.line_separator {
-        Some(separator) => text.lines().map(json::quote).collect::<Vec<_>>().join(separator),
+        Some(separator) => text.lines().map(json::quote).join(separator),
         None => json::quote(&text),
     };
     format!("{}{quoted}{suffix}", format.prefix)
@@ -385,8 +385,7 @@ fn pagerduty(message: &Notification, event: &AlertEvent, labels: &Labels) -> Str
 /// Builds a JSON list of alerts for Alertmanager's "Alerts API".
 fn alertmanager(message: &Notification) -> String {
     let incidents = incidents(message).into_iter();
-    let alerts: Vec<String> =
-        incidents.map(|(event, labels)| alertmanager_alert(message, event, labels)).collect();
+    let alerts = incidents.map(|(event, labels)| alertmanager_alert(message, event, labels));
     format!("[{}]", alerts.join(","))
 }
 
@@ -716,7 +715,7 @@ pub(super) mod tests {
                     assert!(!text.contains('\n'));
                     text
                 };
-                lines.iter().map(line).collect::<Vec<_>>().join("\n")
+                lines.iter().map(line).join("\n")
             }
             PayloadFormat::Telegram => {
                 assert_eq!(post.url.to_string(), "http://10.0.0.2:8080/ops");

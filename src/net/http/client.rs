@@ -10,7 +10,7 @@ use super::message::{Headers, MessageError};
 use super::reply::describe_status;
 use crate::base::error::{Context, Error, ErrorKind, Result, tidy_os_message};
 use crate::base::secret::{RequestPart, redactor_for};
-use crate::base::text;
+use crate::base::text::{self, Join};
 use crate::base::units::{HttpUrl, format_duration, micros, parse_http_date, parse_seconds};
 use crate::model::Wall;
 use crate::net::connection::Connection;
@@ -214,7 +214,7 @@ impl<'a> Post<'a> {
             headers.chain(secrets_in(self.secret_target)).chain(self.secrets.iter().copied());
         let title = reply.split_once("<title>").and_then(|(_, rest)| rest.split('<').next());
         let reply = redactor_for(parts).redact(title.unwrap_or(reply));
-        let line = reply.split_whitespace().collect::<Vec<_>>().join(" ");
+        let line = reply.split_whitespace().join(" ");
         let line = text::escape(&line);
         let ellipsis = if line.len() > QUOTE_BYTES_MAX { "…" } else { "" };
         format!("{}{ellipsis}", text::truncate(&line, QUOTE_BYTES_MAX))

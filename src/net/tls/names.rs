@@ -3,7 +3,7 @@
 use super::der::{SEQUENCE, first_with_tag};
 use super::x509::{DNS_NAME, IP_ADDRESS, X509, attributes};
 use crate::base::crypto::sha256;
-use crate::base::text::hex;
+use crate::base::text::{Join, hex};
 
 // The ASN.1 tags of the `GeneralName` variants, which identify the kind of a name in a certificate.
 const MAIL_ADDRESS: u8 = 0x81;
@@ -33,7 +33,7 @@ pub fn labels(certificate: &[u8]) -> Option<[(&'static str, String); 4]> {
         ("fingerprint_sha256", hex::encode(&sha256(certificate))),
         ("issuer", format_name(own.issuer)),
         ("subject", format_name(own.subject)),
-        ("subjectalternative", hosts.collect::<Vec<_>>().join(",")),
+        ("subjectalternative", hosts.join(",")),
     ])
 }
 
@@ -47,9 +47,9 @@ fn format_name(name: &[u8]) -> String {
         let values = attributes(name).filter(|(oid, _)| **oid == [0x55, 4, oid_arc]);
         let texts =
             values.map(|(_, (_, value))| String::from_utf8_lossy(value).replace(',', "\\,"));
-        texts.map(|text| format!("{key}={text}")).collect::<Vec<_>>().join("+")
+        texts.map(|text| format!("{key}={text}")).join("+")
     });
-    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(",")
+    parts.into_iter().filter(|part| !part.is_empty()).join(",")
 }
 
 /// Returns every name in a certificate, with its GeneralName tag.
@@ -132,7 +132,7 @@ fn normalize((kind, value): (u8, &[u8])) -> (u8, Vec<u8>) {
         _ if TEXTS.contains(&kind) => String::from_utf8_lossy(value).into_owned(),
         _ => return (kind, value.to_vec()),
     };
-    let words: Vec<String> = text.split_ascii_whitespace().map(str::to_ascii_lowercase).collect();
+    let words = text.split_ascii_whitespace().map(str::to_ascii_lowercase);
     (TEXTS[0], words.join(" ").into_bytes())
 }
 

@@ -9,7 +9,7 @@ use super::cookies::CookieJar;
 
 use crate::base::keyword::words;
 use crate::base::secret::SecretHeader;
-use crate::base::text::truncate;
+use crate::base::text::{Join, truncate};
 use crate::base::units::{
     AddressScope, Host, HostPort, HttpUrl, JoinError, percent_decode_leniently,
 };
@@ -402,8 +402,8 @@ impl<'a> Navigation<'a> {
             return Ok(Some(format!("{}, which is taken for a login", failure.text)));
         }
         if !self.check.status.is_empty() {
-            let expected: Vec<String> = self.check.status.iter().map(ToString::to_string).collect();
-            failure.text += &format!(", expected {}", expected.join(" or "));
+            let expected = self.check.status.iter().join(" or ");
+            failure.text += &format!(", expected {expected}");
         }
         if matches!(status, 401 | 403) && self.withholds_secrets() {
             failure.text += "; credentials and secret headers aren't sent there, so check that URL";

@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf, absolute};
 use std::process::{Child, Command, Stdio, exit};
 
 use crate::base::error::{Context, Error, ErrorKind, Result, tidy_os_message};
+use crate::base::text::Join;
 use crate::base::{hint, text};
 use crate::sys::terminal::{self, RELAYED_COLUMNS};
 use crate::sys::threads::{self, STACK_BYTES, Thread};
@@ -189,7 +190,7 @@ fn has_terminal() -> bool {
 /// Returns this process's command line with `prefix` (such as `sudo`) prepended, for use in a hint.
 pub fn command_line_with(prefix: &str) -> String {
     let words = std::env::args_os().filter(|word| word != CHILD_MARKER);
-    let words: Vec<String> = words.map(|word| hint::quote(&word.to_string_lossy())).collect();
+    let words = words.map(|word| hint::quote(&word.to_string_lossy()));
     format!("{prefix} {}", words.join(" "))
 }
 

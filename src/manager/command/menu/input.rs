@@ -10,8 +10,8 @@ use super::mail::NewMailReceiver;
 use super::screen::{all_entries, listed_name, numbered_settings};
 use crate::base::error::{Error, Result};
 use crate::base::json;
-use crate::base::text::closest_match;
 use crate::base::text::redact::redact_input;
+use crate::base::text::{Join, closest_match};
 use crate::fleet::edit::{Section, Selector, Setting, SettingRow, is_target_key};
 use crate::fleet::{Fleet, naming};
 use crate::manager::command::add::{ADD, is_setting};
@@ -363,7 +363,7 @@ pub(super) fn typed_setting(key: &str, text: &str) -> Setting {
         "-" => Setting::new(key, ""),
         // A command line is typed with spaces between its arguments.
         _ if key == "run" && parsed.is_none() && !text.contains(',') => {
-            Setting::new(key, &text.split_whitespace().collect::<Vec<_>>().join(","))
+            Setting::new(key, &text.split_whitespace().join(","))
         }
         value => Setting::new(key, value),
     }

@@ -4,7 +4,7 @@
 //! therefore can't disagree. An object that has `parts` gets a row for each of them instead.
 
 use crate::base::json::{self, Field, Kind, Value};
-use crate::base::text;
+use crate::base::text::{self, Join};
 use crate::manager::history::report::Report;
 
 const TARGET_COLUMNS: &[&str] = &[
@@ -91,7 +91,7 @@ impl Report {
             for part in parts.unwrap_or_else(|| vec![whole]) {
                 let values = columns.iter().map(|key| part.get(key).or_else(|| whole.get(key)));
                 let cells = values.map(|value| value.map(cell).unwrap_or_default());
-                out += &cells.collect::<Vec<String>>().join(",");
+                out += &cells.join(",");
                 out += "\r\n";
             }
         });

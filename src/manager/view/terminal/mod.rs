@@ -11,7 +11,7 @@ mod sites;
 mod table;
 
 use crate::base::sort::CompactSort;
-use crate::base::text;
+use crate::base::text::{self, Join};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_incident_length, pluralize};
 use crate::manager::board::{Board, Event, Perspective, Snapshot, TargetStatus};
@@ -210,7 +210,7 @@ fn overflow_lines(targets: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLin
     if targets.is_empty() {
         return vec![vec![(String::new(), DIM)]];
     }
-    let labels: Vec<String> = targets.iter().map(overflow_label).collect();
+    let labels = targets.iter().map(overflow_label);
     let text = format!("also {}", labels.join(", "));
     if text.len() <= columns {
         return vec![vec![(text, DIM)]];

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use super::sites::{is_line_known, lines_table, live_table};
 use super::{Colour, agent_notes, count_targets, draw_line, table};
 use crate::base::sort::CompactSort;
+use crate::base::text::Join;
 use crate::base::text::table::fitted_table;
 use crate::base::units::{format_age, format_count};
 use crate::base::{hint, text};
@@ -104,8 +105,7 @@ pub(super) fn problem_tables(
 
 /// Joins the non-empty tables, separated by blank lines, and wraps the notes among them.
 pub(super) fn join_tables(tables: &[String], width: usize) -> String {
-    let tables: Vec<&str> =
-        tables.iter().map(|table| table.trim_start()).filter(|table| !table.is_empty()).collect();
+    let tables = tables.iter().map(|table| table.trim_start()).filter(|table| !table.is_empty());
     text::wrap_sentences(&tables.join("\n"), width)
 }
 
@@ -214,9 +214,7 @@ fn receiver_note(receiver: &Receiver, now: Wall) -> String {
     if receiver.failure().is_some() {
         return failure_note(receiver.failure(), now);
     }
-    let refused: Vec<String> =
-        receiver.refused_recipients().iter().map(ToString::to_string).collect();
-    refused.join("; ")
+    receiver.refused_recipients().iter().join("; ")
 }
 
 /// Formats a table of each export's destination, delivery counts and current failure. Empty if

@@ -8,7 +8,7 @@ pub mod http_framing;
 use std::fmt::Display;
 
 use crate::base::secret::{RequestPart, redactor_for};
-use crate::base::text::truncate;
+use crate::base::text::{Join, truncate};
 use crate::base::units::{format_duration, format_size};
 use crate::model::script::preset::is_preset_data;
 use crate::model::script::{
@@ -344,7 +344,7 @@ fn describe_patterns(expect: &Expect) -> String {
     let is_repeated =
         |text: &[u8]| expect.start.iter().any(|it| text.strip_prefix(b"\n") == Some(it));
     let patterns = expect.anywhere.iter().chain(&expect.start).filter(|text| !is_repeated(text));
-    let texts: Vec<String> = patterns.map(|text| excerpt(text)).collect();
+    let texts = patterns.map(|text| excerpt(text));
     truncate(&texts.join(" or "), 2 * SHOWN_BYTES_MAX).to_string()
 }
 
