@@ -181,7 +181,7 @@ impl Selection {
     pub fn spans_of(&self, target: &CatalogueTarget) -> Spans {
         let groups = target.groups().into_iter();
         let selected = groups.filter(|(_, group)| self.has_part(target, *group));
-        Spans::new(selected.map(|(span, _)| span).collect())
+        Spans::from_iter(selected.map(|(span, _)| span))
     }
 
     /// Returns when a state of `target` that lasted from `since` to `until` began for this

@@ -480,7 +480,7 @@ impl Catalogue {
     pub fn interruptions(&self, agent: &Name) -> Spans {
         let present: Vec<Span> = self.presence(agent).map(|(span, _)| span).collect();
         let gaps = present.windows(2).map(|pair| Span { from: pair[0].until, until: pair[1].from });
-        Spans::new(gaps.collect())
+        Spans::from_iter(gaps)
     }
 
     /// Returns the periods in which `agent` belonged to a group in `selection`. Periods hidden by

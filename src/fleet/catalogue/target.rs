@@ -86,13 +86,13 @@ impl CatalogueTarget {
     /// Returns the periods in which the target was in the fleet, except those hidden by
     /// `remove --with-data`.
     pub fn lifetime(&self) -> Spans {
-        Spans::new(self.remembered().map(|version| version.span).collect())
+        Spans::from_iter(self.remembered().map(|version| version.span))
     }
 
     /// Returns the periods whose data was hidden by `remove --with-data`.
     pub fn forgotten(&self) -> Spans {
         let forgotten = self.eras().filter(|(_, version)| version.is_forgotten);
-        Spans::new(forgotten.map(|(era, _)| era).collect())
+        Spans::from_iter(forgotten.map(|(era, _)| era))
     }
 
     fn remembered(&self) -> impl DoubleEndedIterator<Item = &Version> {
@@ -150,7 +150,7 @@ impl CatalogueTarget {
     /// Returns the periods in which the target was paused. The last one is endless if it still is.
     pub fn paused(&self) -> Spans {
         let paused = self.versions.iter().filter(|version| version.state.traits.is_paused);
-        Spans::new(paused.map(|version| version.span).collect())
+        Spans::from_iter(paused.map(|version| version.span))
     }
 
     /// Returns the address that was probed at the time `at`, and the expected state of its port.

@@ -209,7 +209,7 @@ impl<'c> Occurrences<'c> {
         let covered_as_of = |at: Wall, only_excluded: bool| {
             let counted =
                 applied.iter().filter(|(known, _)| known.window.exclude || !only_excluded);
-            Spans::new(counted.filter_map(|(known, span)| known.as_of(at, *span)).collect())
+            Spans::from_iter(counted.filter_map(|(known, span)| known.as_of(at, *span)))
         };
 
         let edits = applied.iter().flat_map(|(known, _)| known.edits());

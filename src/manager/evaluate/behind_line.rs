@@ -161,7 +161,7 @@ impl SlowReturns {
         };
         if wait.from < wait.until {
             let within = cuts.iter().map(|cut| cut.span).take_while(|cut| cut.from < wait.until);
-            self.0.extend(Spans::new(vec![wait]).without(&Spans::new(within.collect())).iter());
+            self.0.extend(Spans::new(vec![wait]).without(&Spans::from_iter(within)).iter());
         }
     }
 
@@ -261,7 +261,7 @@ pub(super) fn span_cuts(
         let margin = EXCUSED_WITHIN + rules.at(gap.from).interval;
         let widen =
             |cut: Span| Span { from: cut.from.before(margin), until: cut.until.after(margin) };
-        if Spans::new(cuts.within(gap).map(widen).collect()).covers(gap) {
+        if Spans::from_iter(cuts.within(gap).map(widen)).covers(gap) {
             let unknown =
                 changes[previous..index].iter_mut().filter(|(_, it)| *it == State::Unknown);
             unknown.for_each(|(_, state)| *state = State::Down);

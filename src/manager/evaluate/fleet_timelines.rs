@@ -431,7 +431,7 @@ impl FleetTimelines {
                 outages = while_needed(&outages, timeline, &target.rules);
             }
             // An outage counts only while the dependency was configured, and not paused.
-            let periods = Spans::new(paused.complement().within(era).collect());
+            let periods = Spans::from_iter(paused.complement().within(era));
             let first = causes.len();
             for period in periods.iter() {
                 causes.extend(outages.iter().filter_map(|outage| outage.within(period)));

@@ -61,7 +61,7 @@ pub fn whole_failures(row: &[StateChange], parts: &[Span]) -> Spans {
     let parts = Spans::new(parts.to_vec());
     let failures = periods_in(row, &[State::Down, State::Unreachable]);
     let whole = failures.iter().filter(|failure| parts.within(*failure).next().is_some());
-    Spans::new(whole.collect())
+    Spans::from_iter(whole)
 }
 
 /// Returns the start of the [whole failure](whole_failures) that was going on `at` that time.

@@ -59,7 +59,7 @@ impl RecordRouter {
     /// Updates the periods in which the agent had anchors (targets that test its uplink).
     pub fn set_anchors(&mut self, catalogue: &Catalogue, agent: &Name) {
         let eras = catalogue.anchors(agent).into_iter().map(|(era, _)| era);
-        self.anchored = Spans::new(eras.collect());
+        self.anchored = Spans::from_iter(eras);
     }
 
     /// Processes the agent's next record, and calls `emit` for each resulting update to a target's

@@ -46,7 +46,7 @@ pub fn periods<T: Copy>(changes: &[(Wall, T)]) -> impl Iterator<Item = (Span, T)
 /// Returns the time during which `changes` show one of `states`.
 pub fn periods_in(changes: &[StateChange], states: &[State]) -> Spans {
     let matching = periods(changes).filter(|(_, state)| states.contains(state));
-    Spans::new(matching.map(|(span, _)| span).collect())
+    Spans::from_iter(matching.map(|(span, _)| span))
 }
 
 /// Returns `changes` with everything outside `spans` replaced by [`State::Stale`].

@@ -87,7 +87,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns the parts of an agent's `failures` for which no other agent in the scope has results.
     fn unwitnessed(&self, agent: &Name, target: &CatalogueTarget, failures: &Spans) -> Spans {
-        let mut rest = Spans::new(failures.within(self.scope.read).collect());
+        let mut rest = Spans::from_iter(failures.within(self.scope.read));
         for other in self.agents_of(&target.label).filter(|other| *other != agent) {
             let changes = self.changes(
                 &target.label,
@@ -112,7 +112,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             return responding(None);
         }
         let agents = self.agents_of(&target.label);
-        Spans::new(agents.flat_map(|agent| Vec::from(responding(Some(agent)))).collect())
+        Spans::from_iter(agents.flat_map(|agent| Vec::from(responding(Some(agent)))))
     }
 
     /// Iterates over the agents outside the scope that `target` was assigned to during the window.

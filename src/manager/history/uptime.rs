@@ -154,7 +154,7 @@ pub mod tests {
             from: Wall(from * 1_000),
             until: Wall(until * 1_000),
         };
-        let excluded = Spans::new(excluded.iter().map(span).collect());
+        let excluded = Spans::from_iter(excluded.iter().map(span));
         let rows = agents.iter().map(|text| Timeline {
             changes: changes(text).into(),
             scheduled: vec![Span::ALL],

@@ -76,7 +76,7 @@ impl Spans {
         let starts = [Wall(0)].into_iter().chain(other.iter().map(|span| span.until));
         let ends = other.iter().map(|span| span.from).chain([Wall::ONGOING]);
         let rest = starts.zip(ends).map(|(from, until)| Span { from, until });
-        self.intersection(&Spans::new(rest.collect()))
+        self.intersection(&Spans::from_iter(rest))
     }
 
     /// Returns all time that is not in this set.
@@ -87,6 +87,12 @@ impl Spans {
     /// Returns the spans that end after `at`.
     fn after(&self, at: Wall) -> &[Span] {
         &self.0[self.0.partition_point(|span| span.until <= at)..]
+    }
+}
+
+impl FromIterator<Span> for Spans {
+    fn from_iter<I: IntoIterator<Item = Span>>(spans: I) -> Spans {
+        Spans::new(Vec::from_iter(spans))
     }
 }
 

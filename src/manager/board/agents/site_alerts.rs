@@ -225,7 +225,7 @@ impl SiteAlerts {
     ) {
         let backup = &site.timeline.backup;
         let above_limit = site.symptoms(Grade::Severe, now).map(DegradedPeriod::span);
-        let severe = &Vec::from(Spans::new(above_limit.collect()));
+        let severe = &Vec::from(Spans::from_iter(above_limit));
         for (index, periods, announced) in [(1, severe, self.line), (2, backup, self.backup)] {
             for &span in periods {
                 if !self.is_new(index, &span) {

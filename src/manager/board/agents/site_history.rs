@@ -134,7 +134,7 @@ impl SiteHistory {
         let doubts =
             self.records.doubts().map(|period| period.span).filter(|span| span.until <= at);
         let outages = self.timeline.outages.iter().map(SiteOutage::span);
-        let spans = Vec::from(Spans::new(doubts.chain(outages).collect()));
+        let spans = Vec::from(Spans::from_iter(doubts.chain(outages)));
         spans.iter().rev().fold(at, |since, span| {
             if since.since(span.until) < SIGNIFICANT { since.min(span.from) } else { since }
         })

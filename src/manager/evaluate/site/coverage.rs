@@ -94,8 +94,7 @@ pub(super) fn unexplained(
     degraded: &[DegradedPeriod],
 ) -> Vec<Span> {
     let down: Vec<Span> = outages.iter().map(SiteOutage::span).collect();
-    let troubled =
-        Spans::new(degraded.iter().map(DegradedPeriod::span).chain(down.clone()).collect());
+    let troubled = Spans::from_iter(degraded.iter().map(DegradedPeriod::span).chain(down.clone()));
     let mut parts = Vec::new();
     for span in Spans::new(unanswered).iter() {
         let length_min =

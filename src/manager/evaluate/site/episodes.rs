@@ -157,7 +157,7 @@ impl SiteTimeline {
     /// after they began, so an alert may have begun with another than the first.
     pub fn with_poor_periods(&self, span: Span) -> Span {
         let finished = self.degraded.iter().filter(|period| !period.span().is_ongoing());
-        let periods = Spans::new(finished.map(|period| period.span()).collect());
+        let periods = Spans::from_iter(finished.map(|period| period.span()));
         periods.iter().filter(|period| period.overlap(span).is_some()).fold(span, Span::hull)
     }
 }

@@ -482,7 +482,7 @@ impl LineRecords {
 
     /// Returns since when the line has been poor without a break, given a symptom that began at `from`.
     fn poor_since(&self, from: Wall, now: Wall) -> Wall {
-        let poor = Spans::new(self.degraded(now).iter().map(DegradedPeriod::span).collect());
+        let poor = Spans::from_iter(self.degraded(now).iter().map(DegradedPeriod::span));
         poor.iter().find(|span| span.contains(from)).map_or(from, |span| span.from)
     }
 

@@ -341,7 +341,7 @@ impl SiteTimeline {
             outages.push(SiteOutage::new(*span, SiteCause::Line));
         }
 
-        let explained = Spans::new(outages.iter().map(SiteOutage::span).collect());
+        let explained = Spans::from_iter(outages.iter().map(SiteOutage::span));
         for span in histories.iter().flat_map(|records| records.excused_periods()) {
             if explained.overlap_ms(span.from, span.until) == 0 {
                 outages.push(SiteOutage::new(span, SiteCause::Unknown));
@@ -525,7 +525,7 @@ impl SiteTimeline {
         let splice = |earlier: &[Span], later: &[Span]| {
             let earlier = earlier.iter().filter_map(|span| span.overlap(before));
             let later = later.iter().filter_map(|span| span.overlap(after));
-            Vec::from(Spans::new(earlier.chain(later).collect()))
+            Vec::from(Spans::from_iter(earlier.chain(later)))
         };
 
         let mut outages = self.outages_within(before);

@@ -305,7 +305,7 @@ impl SiteRecords {
     /// Returns the periods in which the agent's process was paused, for example by a sleeping host.
     pub(super) fn pauses(&self) -> Spans {
         let pauses = self.outages.iter().filter(|outage| outage.cause == SiteCause::Unknown);
-        Spans::new(pauses.map(SiteOutage::span).collect())
+        Spans::from_iter(pauses.map(SiteOutage::span))
     }
 
     /// Returns the agent's doubts, those that have ended first. Only its latest run can have one that
@@ -521,7 +521,7 @@ pub(super) fn run_timeline(
 ) -> Recorded {
     let runs = runs_by_machine(histories);
     let lost = histories.iter().flat_map(|records| &records.lost);
-    let lost = Vec::from(Spans::new(lost.copied().collect()));
+    let lost = Vec::from(Spans::from_iter(lost.copied()));
 
     let mut running = Vec::new();
     let mut unfinished = Vec::new();
@@ -597,14 +597,14 @@ pub fn network_faults(
     let Recorded { outages, routers, .. } = run_timeline(histories, &context, now);
     let periods = |cause: SiteCause| {
         let matching = outages.iter().filter(|outage| outage.cause == cause);
-        Spans::new(matching.map(SiteOutage::span).collect())
+        Spans::from_iter(matching.map(SiteOutage::span))
     };
     let line = periods(SiteCause::Line);
     let lan = periods(SiteCause::Lan);
     let host = periods(SiteCause::Host);
     let lans_at = |at| histories.iter().find_map(|records| records.line.lans(at));
     let mut faults = NetworkFaults { lans: lans_at(Wall::ONGOING), ..NetworkFaults::default() };
-    for span in Spans::new(outages.iter().map(SiteOutage::span).collect()).iter() {
+    for span in Spans::from_iter(outages.iter().map(SiteOutage::span)).iter() {
         let includes = |periods: &Spans| periods.within(span).next().is_some();
         let lans = lans_at(span.until);
         // The records of older agents, which have no address, keep their verdicts.
@@ -618,7 +618,7 @@ pub fn network_faults(
         }
     }
     // Agents that don't record their router's state keep their verdicts here too.
-    let watched = Spans::new(routers.iter().map(|period| period.span).collect());
+    let watched = Spans::from_iter(routers.iter().map(|period| period.span));
     let mut interruptions: Vec<Span> = line.iter().chain(lan.iter()).collect();
     interruptions.retain(|span| watched.within(*span).next().is_some());
     faults.interruptions = Spans::new(interruptions);
@@ -640,7 +640,7 @@ fn power_cuts(histories: &[&SiteRecords], context: &SiteContext, now: Wall) -> S
     let outages = run_timeline(histories, context, now).outages;
     let of_host = outages.iter().filter(|outage| outage.cause == SiteCause::Host);
     let known = of_host.map(|it| Span { from: it.from.after(INTERVAL_DEFAULT), until: it.until });
-    Spans::new(known.collect())
+    Spans::from_iter(known)
 }
 
 /// Returns [`Cut::hidden_max`] for an outage of the LAN or the host that began at `at`. A failure that had

@@ -80,7 +80,7 @@ pub(super) fn split_by_router(outages: &[SiteOutage], routers: &[RouterPeriod]) 
     let [up, down, unknown] =
         [RouterState::Up, RouterState::Down, RouterState::Unknown].map(|state| {
             let matching = routers.iter().filter(|period| period.state == state);
-            Spans::new(matching.map(|period| period.span).collect())
+            Spans::from_iter(matching.map(|period| period.span))
         });
     let mut parts = Vec::new();
     for &outage in outages {
@@ -212,7 +212,7 @@ pub(super) fn name_server_failures(
         from: span.from.before(SIGNIFICANT),
         until: span.until.after(STARTS_WITHIN),
     });
-    let explained = Spans::new(explained.collect());
+    let explained = Spans::from_iter(explained);
     let parts = unresolved.into_iter().flat_map(|span| subtract(span, &down));
     parts.filter(|part| !explained.covers(Span { until: part.until.min(now), ..*part })).collect()
 }

@@ -27,7 +27,7 @@ impl Total {
         working: &Spans,
         unmeasured: &Spans,
     ) -> Total {
-        let poor = Spans::new(symptoms.iter().map(|(_, span)| *span).collect());
+        let poor = Spans::from_iter(symptoms.iter().map(|(_, span)| *span));
         let mut time = poor.intersection(working);
         // The LAN and the path to the manager are measured even at a site that has no public far end.
         for (_, span) in symptoms.iter().filter(|(place, _)| *place != LossPlace::Line) {
@@ -61,9 +61,8 @@ impl SiteTimeline {
 
     /// Returns the time within `window` in which the agent ran and the site had no outage.
     pub fn up_time(&self, window: Span) -> Spans {
-        let down = Spans::new(self.outages.iter().map(SiteOutage::span).collect());
-        Spans::new(self.running.iter().filter_map(|span| span.overlap(window)).collect())
-            .without(&down)
+        let down = Spans::from_iter(self.outages.iter().map(SiteOutage::span));
+        Spans::from_iter(self.running.iter().filter_map(|span| span.overlap(window))).without(&down)
     }
 
     /// Returns the part of that in which the line is known to have worked.

@@ -103,7 +103,7 @@ impl<'w> Accountant<'w> {
         let excluding = scoped.maintenance.iter().filter(|period| period.window.exclude);
         let excluded_in_advance = excluding
             .filter_map(|period| period.span.overlap(Span { from: period.entered, ..Span::ALL }));
-        let in_advance = Spans::new(excluded_in_advance.collect());
+        let in_advance = Spans::from_iter(excluded_in_advance);
         let excluded_afterwards = scoped.excluded.intersection(periods).without(&in_advance);
         stats.excluded_afterwards_ms += excluded_afterwards.total_ms();
     }
@@ -187,7 +187,7 @@ impl<'w> Accountant<'w> {
             .map(|span| Span { until: span.until.after(STARTS_WITHIN + margin), ..span });
         explanations.extend([
             explanation(UnobservedCause::Agent, stopped.clone(), None),
-            explanation(UnobservedCause::Line, Spans::new(returning.collect()), unknown),
+            explanation(UnobservedCause::Line, Spans::from_iter(returning), unknown),
             explanation(UnobservedCause::Agent, widened(&unexplained_outages, margin), stale),
             explanation(UnobservedCause::Agent, widened(&stopped, margin), Some(State::Stale)),
         ]);
@@ -212,7 +212,7 @@ impl<'w> Accountant<'w> {
         for agent in self.history.agents_of(target) {
             let outages = self.sites[agent].outages.iter();
             let outages = outages.filter(|outage| causes.contains(&outage.cause));
-            let outages = Spans::new(outages.map(|outage| outage.span()).collect());
+            let outages = Spans::from_iter(outages.map(|outage| outage.span()));
             periods.extend(outages.intersection(&self.history.expected_from(target, agent)).iter());
         }
         Spans::new(periods)
@@ -243,10 +243,10 @@ impl<'w> Accountant<'w> {
         let changes = self.changes(target, None);
         let first = changes.iter().take_while(|(_, state)| *state == State::Unknown).count();
         let with_results = periods_in(&changes[first..], &states);
-        let mut gaps = Vec::from(Spans::new(vec![Span::ALL]).without(&with_results));
+        let mut gaps = Vec::from(with_results.complement());
         gaps.retain(|gap| missing.within(*gap).next().is_some());
         let extended = widened(&missing, self.margin(target)).intersection(&Spans::new(gaps));
-        Spans::new(missing.iter().chain(extended.iter()).collect())
+        Spans::from_iter(missing.iter().chain(extended.iter()))
     }
 
     /// Returns the gaps that the `missing` records of each agent leave in the target's results, while
@@ -295,7 +295,7 @@ impl<'w> Accountant<'w> {
         let unobserved = target.ledger.unobserved();
         let unexplained =
             unobserved.filter(|(_, cause)| !matches!(cause, Dependency | Paused | Uncheckable));
-        let unexplained = Spans::new(unexplained.map(|(span, _)| span).collect());
+        let unexplained = Spans::from_iter(unexplained.map(|(span, _)| span));
         if unexplained.is_empty() {
             return 0;
         }
@@ -317,7 +317,7 @@ impl<'w> Accountant<'w> {
         let pending = self.pending_agents(target, existed);
         let from = pending.iter().map(|agent| agent.delivered_until.unwrap_or_default()).min();
         let period = from.map(|from| Span { from, ..Span::ALL });
-        Spans::new(period.into_iter().collect())
+        Spans::from_iter(period)
     }
 
     /// Returns the agents that may still deliver results for any of `targets`, sorted by name.
@@ -466,7 +466,7 @@ fn widened(periods: &Spans, margin: Duration) -> Spans {
     let spans = periods
         .iter()
         .map(|span| Span { from: span.from.before(margin), until: span.until.after(margin) });
-    Spans::new(spans.collect())
+    Spans::from_iter(spans)
 }
 
 /// Merges the entries of different targets that describe the same occurrence of a maintenance

@@ -349,7 +349,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
                 }
                 let own =
                     self.rows_of(&target, &agent).flat_map(|row| Vec::from(row.at_own_address()));
-                let voter = Voter::new(&agent, &measured, Spans::new(own.collect()), reached_at);
+                let voter = Voter::new(&agent, &measured, Spans::from_iter(own), reached_at);
                 self.timelines.set_voter(row, voter);
                 self.timelines.set_row(&self.layout, row, measured);
                 let resolved = self.rows_of(&target, &agent).find_map(|row| row.resolved);
@@ -413,7 +413,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     }
 
     pub(super) fn archived_time(&self, agent: &Name) -> Spans {
-        Spans::new(self.replays_of(agent).flat_map(|replay| replay.archived.iter()).collect())
+        Spans::from_iter(self.replays_of(agent).flat_map(|replay| replay.archived.iter()))
     }
 
     /// Returns a time up to which `agent`, whose timeline is `site`, has delivered its records.
@@ -525,13 +525,13 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns the time for which the state of `target` stays known even if its results are deleted.
     pub(super) fn known_without_results(&self, target: &Name) -> Spans {
-        Spans::new(self.saved.days.saved_period(target).into_iter().collect())
+        Spans::from_iter(self.saved.days.saved_period(target))
     }
 
     /// Returns whether anything that `agent` measured for `selection` within the window is no longer known.
     pub(super) fn has_deleted(&self, agent: &Name, selection: &Selection) -> bool {
         let mut orphaned = self.replays_of(agent).flat_map(|replay| &replay.orphaned);
-        let deleted = Spans::new(self.deleted_time(agent).within(self.scope.window).collect());
+        let deleted = Spans::from_iter(self.deleted_time(agent).within(self.scope.window));
         orphaned.any(|group| selection.matches((agent, group.as_ref())))
             || (!deleted.is_empty()
                 && !deleted.intersection(&self.site_periods(agent, selection)).is_empty())
@@ -567,7 +567,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns the time for which the older formats answer, because it wasn't read or one of `agents` lacks it.
     fn lacking_time<'n>(&self, agents: impl Iterator<Item = &'n Name>) -> Spans {
         let deleted = agents.filter_map(|agent| self.deleted.get(agent)).flat_map(Spans::iter);
-        Spans::new(deleted.chain([Span { until: self.scope.read.from, ..Span::ALL }]).collect())
+        Spans::from_iter(deleted.chain([Span { until: self.scope.read.from, ..Span::ALL }]))
     }
 
     /// Returns the timeline that `agent` measured for `target`. If several machines have run under
@@ -680,7 +680,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let end = removed.map(|at| changes.last().map_or(at, |(last, _)| at.max(*last)));
         let lifetime = end.map_or(Span::ALL, |until| Span { until, ..Span::ALL });
         let spliced = self.saved.days.timeline(target, changes, &lacking);
-        restrict(Cow::Owned(spliced), &Spans::new(selected.within(lifetime).collect()))
+        restrict(Cow::Owned(spliced), &Spans::from_iter(selected.within(lifetime)))
     }
 
     /// Returns the uptime of a target within `window`, overall or as seen by `agent`.
@@ -976,14 +976,14 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
                 && self.scope.catalogue.was_member(&Selection::of_group(group), agent, window)
         });
 
-        let covered = Spans::new(periods.within(window).collect());
+        let covered = Spans::from_iter(periods.within(window));
         let known = timeline
             .outages
             .iter()
             .map(|outage| outage.span())
             .chain(timeline.running.iter().copied());
         report.deleted =
-            self.deleted_time(agent).intersection(&covered).without(&Spans::new(known.collect()));
+            self.deleted_time(agent).intersection(&covered).without(&Spans::from_iter(known));
         for replay in self.replays_of(agent).filter(|replay| replay.has_line_evidence()) {
             report.quality.get_or_insert_default().merge(&replay.line.total(&covered));
             for (period, addresses) in timeline::periods(&replay.addresses()) {
@@ -1052,7 +1052,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let mut timeline = SiteTimeline::new(&histories, &self.site_context(agent, now), now);
         if let Some((saved, period)) = self.saved.sites.timeline(&|id| replays.contains_key(id)) {
             let lacking = self.lacking_time([agent].into_iter());
-            timeline = timeline.overlaid(&saved, &Spans::new(lacking.within(period).collect()));
+            timeline = timeline.overlaid(&saved, &Spans::from_iter(lacking.within(period)));
         }
         for replay in replays.values() {
             timeline = timeline.overlaid(&replay.archived_site.timeline, &replay.archived);

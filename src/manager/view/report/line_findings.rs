@@ -85,7 +85,7 @@ impl<'r> LineFindings<'r> {
             }
         }
         // A poor line makes name lookups fail too, so those failures aren't set apart from it.
-        let poor_periods = Spans::new(symptoms.iter().map(SiteIncident::span).collect());
+        let poor_periods = Spans::from_iter(symptoms.iter().map(SiteIncident::span));
         others.retain(|it| it.kind != IncidentKind::Unresolved || !poor_periods.covers(it.span()));
         let inside = others.iter().filter(|incident| is_inside(incident.kind));
         LineFindings {
@@ -93,7 +93,7 @@ impl<'r> LineFindings<'r> {
             site,
             down: total_of(&outages),
             poor: total_of(&symptoms),
-            inside: Spans::new(inside.map(SiteIncident::span).collect()),
+            inside: Spans::from_iter(inside.map(SiteIncident::span)),
             outages,
             symptoms,
             others,

@@ -144,7 +144,7 @@ pub fn site_strip(site: &SiteReport, current: LineState, scale: Scale, now: Wall
     // During any other outage of the site, its internet was not measured.
     let outages = Vec::from_iter(site.outages.iter().filter(|outage| outage.is_of_line()));
     let is_down = outages.iter().any(|outage| site.end_of(outage).is_none());
-    let down = Spans::new(outages.iter().map(|outage| outage.span()).collect());
+    let down = Spans::from_iter(outages.iter().map(|outage| outage.span()));
     let poor = Spans::new([degraded, backup].concat());
     // The stored history lags behind the live state.
     let last = site.working.iter().next_back().max(site.unmeasured.iter().next_back());

@@ -464,8 +464,7 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
             // so that assigning the target again doesn't change the timeline retroactively.
             timeline.mark_stale(withdrawn_at);
         }
-        let counted =
-            Spans::new(self.assigned.iter().chain(self.claimed.iter().copied()).collect());
+        let counted = Spans::from_iter(self.assigned.iter().chain(self.claimed.iter().copied()));
         let recorded = timeline.finish().restricted_to(&counted);
         match &self.archived {
             Some(archived) => archived.joined(&recorded),

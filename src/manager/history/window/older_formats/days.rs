@@ -167,7 +167,7 @@ impl DailyStats {
     ) -> Vec<StateChange> {
         let saved = self.target(target).and_then(|target| target.changes.as_deref());
         let Some((saved, until)) = saved.zip(self.until) else { return replayed.to_vec() };
-        let covered = Spans::new(lacking.within(Span { until, ..Span::ALL }).collect());
+        let covered = Spans::from_iter(lacking.within(Span { until, ..Span::ALL }));
         overlay(replayed, &decode_changes(saved), &covered)
     }
 

@@ -121,8 +121,7 @@ impl SavedSites {
 
     /// Adds the last year of a site's `timeline`, and its `unarchived` time.
     pub fn add(&mut self, id: Id, timeline: SiteTimeline, unarchived: &Spans) {
-        let mut kept =
-            Spans::new(unarchived.within(Span { until: self.until, ..Span::ALL }).collect());
+        let mut kept = Spans::from_iter(unarchived.within(Span { until: self.until, ..Span::ALL }));
         kept.insert(Span { from: first_copied_day(self.until).span().from, until: self.until });
         let timeline = timeline.restricted(&kept);
         let outages = latest(timeline.outages, SAVED_MAX, unarchived, |outage| outage.from);
