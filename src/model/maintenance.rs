@@ -182,6 +182,11 @@ impl Field for Span {
 impl Span {
     pub const ALL: Span = Span { from: Wall(0), until: Wall::ONGOING };
 
+    /// Returns all time from `from` on.
+    pub fn starting_at(from: Wall) -> Span {
+        Span { from, until: Wall::ONGOING }
+    }
+
     /// Returns whether the span has no end, which either [`Wall::LAST`] or [`Wall::ONGOING`] may stand for.
     pub fn is_ongoing(self) -> bool {
         self.until >= Wall::LAST

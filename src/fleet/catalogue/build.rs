@@ -118,7 +118,7 @@ impl Catalogue {
     /// target if it is new. `stamp` identifies the edit that made the change.
     fn add_version(&mut self, id: TargetId, state: &TargetState, stamp: Wall, at: Wall) {
         let version = Version {
-            span: Span { from: at, until: Wall::ONGOING },
+            span: Span::starting_at(at),
             stamp,
             state: state.clone(),
             group: state.traits.group.clone(),

@@ -57,7 +57,7 @@ impl AgentNames {
             names.push((Span { from, until: valid_until }, name));
             from = valid_until;
         }
-        names.push((Span { from, until: Wall::ONGOING }, current.clone()));
+        names.push((Span::starting_at(from), current.clone()));
         AgentNames(names)
     }
 

@@ -339,7 +339,7 @@ impl Catalogue {
         if version.state.traits.is_paused {
             return Vec::new();
         }
-        let recorded = Span { from: self.started(), until: Wall::ONGOING };
+        let recorded = Span::starting_at(self.started());
         let mut spans = Vec::new();
         self.visit_agents(version, |span, agents| {
             let Some(span) = span.overlap(recorded) else { return };
@@ -493,9 +493,7 @@ impl Catalogue {
             }
             let from = self.forgotten_names.get(group).copied().unwrap_or_default();
             let with_agent = eras(Some(members)).filter(|(_, agents)| agents.contains(agent));
-            spans.extend(
-                with_agent.filter_map(|(era, _)| era.overlap(Span { from, until: Wall::ONGOING })),
-            );
+            spans.extend(with_agent.filter_map(|(era, _)| era.overlap(Span::starting_at(from))));
         }
         Spans::new(spans)
     }

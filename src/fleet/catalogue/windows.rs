@@ -30,7 +30,7 @@ pub(super) struct ListedWindow {
 
 impl ListedWindow {
     pub fn new(window: Arc<Maintenance>, entered: Wall) -> ListedWindow {
-        ListedWindow { window, listed: Span { from: entered, ..Span::ALL }, corrected_at: None }
+        ListedWindow { window, listed: Span::starting_at(entered), corrected_at: None }
     }
 
     /// Iterates over the times at which the window began or ceased to apply retroactively.
@@ -257,7 +257,7 @@ fn covered_part(
     match (covers_before, covers_after) {
         (true, true) => Some(era),
         (true, false) => era.overlap(Span { from: Wall(0), until: entered }),
-        (false, true) => era.overlap(Span { from: entered, ..Span::ALL }),
+        (false, true) => era.overlap(Span::starting_at(entered)),
         (false, false) => None,
     }
 }

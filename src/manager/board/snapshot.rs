@@ -503,7 +503,7 @@ fn instability(agent: &LiveAgent, now: Wall) -> Option<Instability> {
     let steadiness = &agent.site.steadiness;
     let from = steadiness.notice.open_since.filter(|_| steadiness.is_flapping(now))?;
     let timeline = agent.site.episodes.timeline(&agent.history.timeline);
-    let outages = timeline.outages_within(Span { from, ..Span::ALL });
+    let outages = timeline.outages_within(Span::starting_at(from));
     let mut parts = Vec::from_iter(outages.iter().map(|outage| match outage.cause {
         SiteCause::Line if outage.is_router_down() => Some(FailedPart::Router),
         SiteCause::Line => Some(FailedPart::Line),

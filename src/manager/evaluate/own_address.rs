@@ -50,7 +50,7 @@ impl OwnAddress {
         }
         let ongoing = self.periods.last_mut().filter(|last| last.is_ongoing());
         match (self.is_own, ongoing) {
-            (Some(true), None) => self.periods.push(Span { from: at, ..Span::ALL }),
+            (Some(true), None) => self.periods.push(Span::starting_at(at)),
             (Some(false), Some(period)) => period.until = at.max(period.from),
             _ => return false,
         }

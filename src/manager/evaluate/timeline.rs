@@ -51,7 +51,7 @@ pub fn periods_in(changes: &[StateChange], states: &[State]) -> Spans {
 
 /// Returns `changes` with everything outside `spans` replaced by [`State::Stale`].
 pub fn restrict<'c>(changes: Cow<'c, [StateChange]>, spans: &Spans) -> Cow<'c, [StateChange]> {
-    if changes.first().is_none_or(|(from, _)| spans.covers(Span { from: *from, ..Span::ALL })) {
+    if changes.first().is_none_or(|(from, _)| spans.covers(Span::starting_at(*from))) {
         return changes;
     }
     let mut restricted: Vec<StateChange> = Vec::new();
@@ -144,7 +144,7 @@ impl Timeline {
         let mut outages: Vec<Span> = Vec::new();
         for (at, is_down) in self.transitions() {
             if is_down {
-                outages.push(Span { from: at, until: Wall::ONGOING });
+                outages.push(Span::starting_at(at));
             } else if let Some(outage) = outages.last_mut() {
                 outage.until = at;
             }

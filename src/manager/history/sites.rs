@@ -148,7 +148,7 @@ impl SiteReport {
 
     /// Counts the line as measured `since` that time, and in the moment that its agent needs to begin.
     pub fn mark_measured(&mut self, since: Wall) {
-        let recent = Span { from: since.before(SIGNIFICANT), until: Wall::ONGOING };
+        let recent = Span::starting_at(since.before(SIGNIFICANT));
         for span in self.unmeasured.clone().without(&self.unanswered).within(recent) {
             self.working.insert(span);
         }

@@ -43,7 +43,7 @@ fn read_history(
     let state = link.state();
     for (_, id, dir) in histories.iter().filter(|(name, ..)| *name == link.name) {
         let clocks = Clocks::in_run_order(&state, *id);
-        replay::replay_period(dir, &clocks, Span { from, ..Span::ALL }, |epoch, record| {
+        replay::replay_period(dir, &clocks, Span::starting_at(from), |epoch, record| {
             apply(epoch, record, &|at| clocks.manager_time(epoch, record.seq, at));
             link.advance_board_cursor(epoch, record.seq);
         })?;

@@ -45,7 +45,7 @@ pub fn replay(
     since: Wall,
     mut each: impl FnMut(Epoch, Record),
 ) -> Result<()> {
-    let period = Span { from: since, ..Span::ALL };
+    let period = Span::starting_at(since);
     replay_period(dir, clocks, period, |epoch, record| each(epoch, record.clone()))
 }
 
@@ -166,7 +166,7 @@ pub(crate) fn lines(
     since: Wall,
     each: impl FnMut(Epoch, &[u8]),
 ) -> Result<()> {
-    lines_within(dir, clocks, Span { from: since, ..Span::ALL }, each)
+    lines_within(dir, clocks, Span::starting_at(since), each)
 }
 
 /// Calls `each` with the unparsed line of every record in the segments that may overlap `period`,

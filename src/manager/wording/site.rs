@@ -102,7 +102,7 @@ impl SiteText<'_> {
         if !history.reaches_back_to(since) {
             return Vec::new();
         }
-        let mut outages = history.outages_within(Span { from: since, ..Span::ALL });
+        let mut outages = history.outages_within(Span::starting_at(since));
         outages.retain(|outage| !outage.span().is_ongoing());
         outages
     }
@@ -372,7 +372,7 @@ pub(super) fn line_conditions(board: &Board, change: &Change, now: Wall) -> Vec<
         let span = if change.is_recovery() {
             summed_span(board, agent, change)
         } else {
-            Span { from: change.is.since, ..Span::ALL }
+            Span::starting_at(change.is.since)
         };
         symptoms = BySymptom::default();
         let history =

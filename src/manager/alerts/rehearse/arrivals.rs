@@ -157,7 +157,7 @@ impl AgentHistory {
         scope: &'s Scope<'s, '_>,
         span: Span,
     ) -> Result<impl Iterator<Item = Result<Arrival>>> {
-        let period = Span { from: span.from, ..Span::ALL };
+        let period = Span::starting_at(span.from);
         let records = replay::read_ahead(scope, &self.dir, &self.clocks, period)?;
         let mut latest_arrival = span.from;
         Ok(records.filter_map(move |entry| {

@@ -192,7 +192,7 @@ times!(LiveRow: timeline, present, backlog_from, overtaking_streak, former_cause
 
 impl LiveRow {
     pub fn new(agent: Name, watched: MonitoredTarget, now: Wall) -> LiveRow {
-        let window = Span { from: now, ..Span::ALL };
+        let window = Span::starting_at(now);
         let timeline = RowTimeline::new(window, watched.rules, Some(now));
         let target = watched.target;
         LiveRow { agent, target, timeline, created_at: now, started_at: now, ..LiveRow::default() }

@@ -127,7 +127,7 @@ impl Episodes {
             return SiteTimeline::default();
         };
         let timeline = self.timeline(live).into_owned();
-        let from = timeline.with_poor_periods(Span { from, until: Wall::ONGOING }).from;
+        let from = timeline.with_poor_periods(Span::starting_at(from)).from;
         let limits = [
             timeline.running.iter().nth_back(COPIED_MAX).map(|span| span.until),
             timeline.outages.iter().nth_back(COPIED_MAX).map(|outage| outage.until),

@@ -205,7 +205,7 @@ impl CurrentLine {
         if let Some(from) = lossy_since {
             let place = degraded.map_or(recorded_place, |quality| quality.place);
             let loss = measured.loss();
-            let span = Span { from, until: Wall::ONGOING };
+            let span = Span::starting_at(from);
             symptoms[Symptom::Loss] = Some(DegradedPeriod::of_heavy_loss(span, place, loss, now));
         }
         CurrentLine {
@@ -467,7 +467,7 @@ impl LineRecords {
             Some(last) => since.max(last.until.offset_by(1)),
             None => since,
         };
-        let span = Span { from, until: Wall::ONGOING };
+        let span = Span::starting_at(from);
         let mut period = DegradedPeriod::of_heavy_loss(span, place, Ratio::default(), from);
         for (at, quality) in self.recent.iter().filter(|(at, _)| *at > from) {
             add_loss(&mut period, quality, *at);
@@ -655,7 +655,7 @@ pub(super) fn backup_periods<'l>(
             _ => periods.extend(since.take().map(|from| Span { from, until: at })),
         }
     }
-    periods.extend(since.map(|from| Span { from, until: Wall::ONGOING }));
+    periods.extend(since.map(Span::starting_at));
     periods
 }
 

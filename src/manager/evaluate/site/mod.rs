@@ -354,10 +354,7 @@ impl SiteTimeline {
             } else if absence.span.is_ongoing() {
                 let from = absence.span.from.max(last_running);
                 if now.since(from) >= SIGNIFICANT {
-                    outages.push(SiteOutage::new(
-                        Span { from, until: Wall::ONGOING },
-                        SiteCause::Unknown,
-                    ));
+                    outages.push(SiteOutage::new(Span::starting_at(from), SiteCause::Unknown));
                 }
             }
         }
@@ -521,7 +518,7 @@ impl SiteTimeline {
     /// Returns a timeline that equals `self` before `at`, and `later` from then on.
     pub fn spliced(&self, at: Wall, later: &SiteTimeline) -> SiteTimeline {
         let before = Span { from: Wall(0), until: at };
-        let after = Span { from: at, until: Wall::ONGOING };
+        let after = Span::starting_at(at);
         let splice = |earlier: &[Span], later: &[Span]| {
             let earlier = earlier.iter().filter_map(|span| span.overlap(before));
             let later = later.iter().filter_map(|span| span.overlap(after));

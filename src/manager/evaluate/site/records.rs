@@ -383,7 +383,7 @@ impl Run {
                 continue;
             };
             let from = since.offset_by(offset_ms).min(at);
-            let outage = SiteOutage::new(Span { from, until: Wall::ONGOING }, cause);
+            let outage = SiteOutage::new(Span::starting_at(from), cause);
             ongoing.get_or_insert(SiteOutage { evidence: Some(evidence), ..outage });
         }
     }
@@ -400,8 +400,7 @@ impl Run {
             |known: &DoubtedPeriod| doubt.is_some_and(|doubt| known.started_at(doubt.since));
         let ended = self.doubt.take_if(|known| !is_same(known));
         if let Some(doubt) = doubt {
-            let span =
-                Span { from: doubt.since.offset_by(offset_ms).min(at), until: Wall::ONGOING };
+            let span = Span::starting_at(doubt.since.offset_by(offset_ms).min(at));
             let known = self.doubt.get_or_insert(DoubtedPeriod { doubt, span, recorded_at: at });
             known.doubt = doubt.starting_at(known.doubt.since);
         }

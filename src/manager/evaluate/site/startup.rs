@@ -63,7 +63,7 @@ impl RouterPeriod {
         let state = router.map(|router| router.state);
         let ended = ongoing.take_if(|period| Some(period.state) != state);
         if let Some(Router { state, since }) = router {
-            let span = Span { from: since.offset_by(offset_ms).min(at), until: Wall::ONGOING };
+            let span = Span::starting_at(since.offset_by(offset_ms).min(at));
             ongoing.get_or_insert(RouterPeriod { span, state });
         }
         ended.map(|period| period.ending_at(at))

@@ -241,7 +241,7 @@ pub(super) fn splice(
 ) -> Vec<DegradedPeriod> {
     let before = Span { from: Wall(0), until: at };
     let mut periods: Vec<_> = earlier.iter().filter_map(|period| period.within(before)).collect();
-    for period in later.iter().filter_map(|it| it.within(Span { from: at, until: Wall::ONGOING })) {
+    for period in later.iter().filter_map(|it| it.within(Span::starting_at(at))) {
         let first_part = periods.iter_mut().find(|part| {
             part.until == period.from
                 && part.condition.symptom == period.condition.symptom

@@ -101,8 +101,8 @@ impl<'w> Accountant<'w> {
         // maintenance windows that were added to the fleet file later.
         let scoped = &self.history.scope.targets[&target.label];
         let excluding = scoped.maintenance.iter().filter(|period| period.window.exclude);
-        let excluded_in_advance = excluding
-            .filter_map(|period| period.span.overlap(Span { from: period.entered, ..Span::ALL }));
+        let excluded_in_advance =
+            excluding.filter_map(|period| period.span.overlap(Span::starting_at(period.entered)));
         let in_advance = Spans::from_iter(excluded_in_advance);
         let excluded_afterwards = scoped.excluded.intersection(periods).without(&in_advance);
         stats.excluded_afterwards_ms += excluded_afterwards.total_ms();
@@ -280,7 +280,7 @@ impl<'w> Accountant<'w> {
             let is_removed = self.history.fleet.agent(agent).is_none();
             if is_removed && !self.has_delivered(target, agent, existed) {
                 let from = self.delivered_until(agent).unwrap_or_default();
-                periods.push(Span { from, ..Span::ALL });
+                periods.push(Span::starting_at(from));
             }
             periods
         })
@@ -316,7 +316,7 @@ impl<'w> Accountant<'w> {
     fn undelivered(&self, target: &Name, existed: &Spans) -> Spans {
         let pending = self.pending_agents(target, existed);
         let from = pending.iter().map(|agent| agent.delivered_until.unwrap_or_default()).min();
-        let period = from.map(|from| Span { from, ..Span::ALL });
+        let period = from.map(Span::starting_at);
         Spans::from_iter(period)
     }
 
@@ -447,8 +447,7 @@ fn added_parts(periods: &[MaintenancePeriod]) -> Vec<(&MaintenancePeriod, Span)>
             let is_repeated = retroactive
                 .is_some_and(|span| covered[usize::from(period.window.exclude)].covers(span));
             let from = if is_repeated { period.entered } else { period.span.from };
-            parts
-                .extend(period.span.overlap(Span { from, ..Span::ALL }).map(|span| (period, span)));
+            parts.extend(period.span.overlap(Span::starting_at(from)).map(|span| (period, span)));
         }
         for period in of_one_edit {
             covered[usize::from(period.window.exclude)].insert(period.span);

@@ -732,7 +732,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         if let Some(agent) = agent {
             // Before the catalogue began, only an agent's records show what it was to probe.
             let mut known = Vec::from(self.scheduled(target, Some(agent), selection));
-            known.push(Span { from: self.scope.catalogue.started(), ..Span::ALL });
+            known.push(Span::starting_at(self.scope.catalogue.started()));
             let assigned = self.expected_from(target, agent).intersection(&Spans::new(known));
             expected = expected.intersection(&assigned);
         }

@@ -234,7 +234,7 @@ impl Report {
     /// Returns sentences that say when the targets were monitored that were added, moved or removed
     /// during the period, because their uptime covers only that time.
     fn describe_partial_coverage(&self) -> Vec<String> {
-        let period_ms = Span::length_ms(Span { from: self.since, until: self.until });
+        let period_ms = Span { from: self.since, until: self.until }.length_ms();
         // Spans that differ only by seconds have the same description.
         let mut rows_by_time: BTreeMap<_, Vec<Row<'_>>> = BTreeMap::new();
         for row in

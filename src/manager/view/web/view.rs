@@ -516,7 +516,7 @@ impl View {
     /// Returns the history of a site for the part of `window` in which `group` has had it to itself.
     fn own_site(&self, agent: &AgentStatus, group: &Name, window: Span) -> Option<SiteReport> {
         let from = self.names.fleet.catalogue.exclusive_since(&agent.name, group)?;
-        let window = window.overlap(Span { from, ..Span::ALL })?;
+        let window = window.overlap(Span::starting_at(from))?;
         let past = &self.trends.lock_data().past;
         let mut site = past.site_report(&agent.name, window, &self.part, self.now);
         site.retain_target_names(&|name| self.names.public_names.contains_key(name));
