@@ -347,8 +347,7 @@ impl<'a> TargetStatus<'a> {
             rows.iter().filter(|row| row.state == overall.state).max_by_key(|row| row.at);
         // Don't show an error if the target's overall state is up or slow. In those states, a
         // failure of the latest probe is an isolated one.
-        let failed_row =
-            if matches!(overall.state, State::Up | State::Slow) { None } else { latest_row };
+        let failed_row = if overall.state.responds() { None } else { latest_row };
         Some(TargetStatus {
             name: target,
             address,
@@ -520,7 +519,7 @@ fn instability(agent: &LiveAgent, now: Wall) -> Option<Instability> {
 /// Returns whether a row has no state because a site's internet or LAN is down, or was just now.
 fn is_excused(board: &Board, row: RowNo, state: State) -> bool {
     let rows = &board.rows;
-    matches!(state, State::Stale | State::Unknown)
+    state.is_unmeasured()
         && !rows[row].is_paused()
         && !rows[row].target.kind.is_heartbeat()
         && (board.agents.is_in_outage(board.agent_of(row))
@@ -650,7 +649,7 @@ fn overall(board: &Board, target: TargetNo, perspective: Perspective, now: Wall)
         muted: live.muted,
         has_alerts_off: rows.has_alerts_off(target),
         is_waiting: rows.is_waiting(target),
-        is_excused: matches!(state, State::Stale | State::Unknown)
+        is_excused: state.is_unmeasured()
             && rows.of_target(target).any(|row| is_excused(board, row, state_of(row))),
         is_failing: rows.of_target(target).any(|row| is_failing(board, row)),
         has_other_certificate: live.partial_outage.has_other_certificate(rows, target),

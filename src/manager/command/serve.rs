@@ -12,7 +12,7 @@ use crate::base::error::Result;
 use crate::base::text::format_list;
 use crate::base::units::parse_size_at_least;
 use crate::fleet::KeyRule;
-use crate::manager::board::{AgentStatus, MAX_LISTED_NAMES, State};
+use crate::manager::board::{AgentStatus, MAX_LISTED_NAMES};
 use crate::manager::command::args::{self, MONITORING, key_rule, startup_fleet_path};
 use crate::manager::command::menu::first_file::{self, FirstFile, Start};
 use crate::manager::command::menu::{Console, Menu, explain_refusal};
@@ -185,7 +185,7 @@ fn wait_for_agents(core: &Core) {
         let is_pending = |agent: &&AgentStatus| match &agent.link {
             Some(link) if link.connected => {
                 let mut rows = snapshot.rows.iter().filter(|row| row.agent == agent.name);
-                rows.any(|row| matches!(row.state, State::Stale | State::Unknown))
+                rows.any(|row| row.state.is_unmeasured())
                     || core.link_named(&agent.name).is_some_and(|link| link.awaits_backlog())
             }
             link => link.as_ref().is_none_or(|link| link.last_error.is_empty()),

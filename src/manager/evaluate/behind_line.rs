@@ -274,7 +274,7 @@ pub(super) fn span_cuts(
 /// Returns the end of the last period before `at` in which the target responded.
 fn up_until(timeline: &Timeline, at: Wall) -> Wall {
     let earlier = timeline.periods().take_while(|(span, _)| span.from < at);
-    let responding = earlier.filter(|(_, state)| state.is_responding() == Some(true));
+    let responding = earlier.filter(|(_, state)| state.responds());
     responding.last().map_or(Wall(0), |(span, _)| span.until)
 }
 

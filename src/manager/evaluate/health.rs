@@ -44,6 +44,11 @@ impl State {
         matches!(self, State::Down | State::Slow)
     }
 
+    /// Returns whether there is no current result that would decide the state.
+    pub fn is_unmeasured(self) -> bool {
+        matches!(self, State::Stale | State::Unknown)
+    }
+
     /// Returns whether the target is known to respond in this state.
     pub fn responds(self) -> bool {
         self.is_responding() == Some(true)

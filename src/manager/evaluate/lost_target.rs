@@ -37,8 +37,7 @@ pub fn reached(changes: &[StateChange]) -> Spans {
 
 /// Returns the outages in a site's `row`, except before it has reached the target for the first time.
 pub fn failures(row: &[StateChange]) -> impl Iterator<Item = Span> {
-    let since_first_reply =
-        periods(row).skip_while(|(_, state)| state.is_responding() != Some(true));
+    let since_first_reply = periods(row).skip_while(|(_, state)| !state.responds());
     since_first_reply.filter(|(_, state)| *state == State::Down).map(|(span, _)| span)
 }
 

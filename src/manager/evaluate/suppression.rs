@@ -77,7 +77,7 @@ pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Ve
     let mut has_answered = false;
     for (span, state) in cause.periods() {
         if !matches!(state, State::Down | State::Unreachable) {
-            has_answered |= state.is_responding() == Some(true);
+            has_answered |= state.responds();
             continue;
         }
         let last_answer = match outages.last_mut() {

@@ -93,7 +93,7 @@ pub fn latest_latency(row: &RowStatus) -> Option<u64> {
 pub fn current_latency(target: &TargetStatus<'_>) -> Option<u64> {
     let agreeing = target.rows.iter().filter(|row| row.state == target.state);
     let latest = agreeing.max_by_key(|row| row.at)?;
-    latest_latency(latest).filter(|_| target.state.is_responding() == Some(true))
+    latest_latency(latest).filter(|_| target.state.responds())
 }
 
 /// A column in the table of targets by location. It shows one agent, or several that were merged.
@@ -397,7 +397,7 @@ pub fn describe_missing_agents(
     target: &TargetStatus<'_>,
     agents: &[impl Borrow<AgentStatus>],
 ) -> Option<String> {
-    if !matches!(target.state, State::Stale | State::Unknown) || target.is_paused() {
+    if !target.state.is_unmeasured() || target.is_paused() {
         return None;
     }
     let probes = |agent: &&AgentStatus| target.rows.iter().any(|row| row.agent == agent.name);
@@ -486,7 +486,7 @@ fn diagnose<'s>(
     for &row in &target.rows {
         if row.state == bad_state {
             failing.push(row.agent.as_str());
-        } else if row.state.is_responding() == Some(true) {
+        } else if row.state.responds() {
             healthy.push(row.agent.as_str());
         }
     }

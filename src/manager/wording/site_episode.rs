@@ -7,7 +7,6 @@ use super::site::SiteText;
 use super::style::spaced_latency;
 use crate::manager::evaluate::site::{DegradedPeriod, SiteOutage, Total, is_of_backup};
 use crate::model::alert::{Condition, Subject};
-use crate::model::maintenance::Span;
 use crate::model::symptom::{Extent, LossPlace, Symptom};
 use crate::model::wording::{Remark, STILL_UNSTABLE};
 

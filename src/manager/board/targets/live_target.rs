@@ -483,7 +483,7 @@ impl LiveTarget {
     /// Records when the target's state becomes stale or unknown, and when it becomes known again.
     fn update_visibility(&mut self, rows: &Rows, target: TargetNo, now: Wall) {
         let state = rows.target_timeline(target).state();
-        if matches!(state, State::Stale | State::Unknown) && !rows.is_waiting(target) {
+        if state.is_unmeasured() && !rows.is_waiting(target) {
             self.lost_at.get_or_insert(now);
         } else if self.lost_at.take().is_some() || self.visible_at.is_none() {
             self.visible_at = Some(now);

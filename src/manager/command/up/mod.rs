@@ -28,9 +28,9 @@ use crate::manager::fleet_file::{self, READ};
 use crate::net::listen;
 use crate::net::service_plan::ServicePlan;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
+use crate::sys::container;
 use crate::sys::files::zoneinfo::machine_zone;
 use crate::sys::service::Service;
-use crate::sys::{container, terminal};
 use request::Request;
 
 /// The options of the installed service, until the user sets others.

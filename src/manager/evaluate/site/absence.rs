@@ -112,8 +112,8 @@ impl Disconnection<'_> {
         public_rows.any(|RowHistory { timeline, .. }| {
             let mut periods =
                 timeline.periods().filter(|(period, _)| period.overlap(self.span).is_some());
-            timeline.at(self.span.from).is_some_and(|state| state.is_responding() == Some(true))
-                && periods.all(|(_, state)| state.is_responding() == Some(true))
+            timeline.at(self.span.from).is_some_and(|state| state.responds())
+                && periods.all(|(_, state)| state.responds())
         })
     }
 

@@ -7,7 +7,7 @@
 use super::{DIM, PLAIN, RED, Style, StyledLine, YELLOW};
 use crate::base::text;
 use crate::base::units::{format_age, format_latency};
-use crate::manager::board::{RowStatus, Snapshot, State, TargetStatus};
+use crate::manager::board::{RowStatus, Snapshot, TargetStatus};
 use crate::manager::evaluate::certificate::short_status;
 use crate::manager::view::locations::{
     AgentIndex, Cell, LocationMatrix, StateClass, class, describe_missing_agents, reason, remarks,
@@ -299,8 +299,7 @@ fn latest_duration(target: &TargetStatus<'_>) -> Option<u64> {
 
 /// Returns a row whose latest check has failed, although the target is still up for that agent.
 fn unconfirmed_failure<'t>(target: &TargetStatus<'t>) -> Option<&'t RowStatus> {
-    let is_unconfirmed =
-        |row: &&RowStatus| row.why.is_some() && matches!(row.state, State::Up | State::Slow);
+    let is_unconfirmed = |row: &&RowStatus| row.why.is_some() && row.state.responds();
     target.rows.iter().copied().find(is_unconfirmed).filter(|_| reason(target).is_none())
 }
 

@@ -212,7 +212,7 @@ pub fn badge(view: &View, request: &Request) -> Result {
     let status = TargetStatus::from_rows(rows.iter()).ok_or_else(not_found)?;
 
     let svg = match kind {
-        "state" if matches!(status.state, State::Stale | State::Unknown) => {
+        "state" if status.state.is_unmeasured() => {
             render_badge(name, status.status().as_str(), status.state)
         }
         "state" => render_badge(name, status.state.as_str(), status.state),
@@ -233,7 +233,7 @@ fn latency_badge(name: &str, status: &TargetStatus<'_>) -> String {
     let label = format!("{name} latency");
     match status.latest.p50_us {
         // The latest successes are from before the outage.
-        Some(_) if status.state.is_responding() != Some(true) => {
+        Some(_) if !status.state.responds() => {
             render_badge(&label, status.status().as_str(), status.state)
         }
         Some(us) => render_badge(&label, &format_latency(us), status.state),

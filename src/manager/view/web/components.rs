@@ -377,7 +377,7 @@ impl<'v> Table<'v> {
         let [day, month] = self.uptime_cells(&summary);
         let latency = current_latency(status).map(|us| Html::text(format_ms(Some(us))));
         // While the target doesn't respond, its latest successes are from before the outage.
-        let is_responding = status.state.is_responding() == Some(true);
+        let is_responding = status.state.responds();
         let recent = |us: Option<u64>| if is_responding { format_ms(us) } else { String::new() };
 
         let cells = [

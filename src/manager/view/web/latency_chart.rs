@@ -6,7 +6,7 @@ use crate::base::html::{Html, html};
 use crate::base::sort::CompactSort;
 use crate::base::text::truncate;
 use crate::base::units::pluralize;
-use crate::manager::board::{RowStatus, State, TargetStatus};
+use crate::manager::board::{RowStatus, TargetStatus};
 use crate::manager::history::window::Outage;
 use crate::manager::view::chart_axes::{
     HEIGHT, LatencyAxis, describe_latencies, format_ms, highest_without_spike, line_label,
@@ -132,7 +132,7 @@ fn line_labels(view: &View, rows: &[&RowStatus], lines: &[Vec<u64>], axis: &Late
     let mut labels = Vec::new();
     for (line_index, (row, line)) in rows.iter().zip(lines).enumerate() {
         let last_us = line.iter().copied().rfind(|us| *us > 0);
-        let is_responding = matches!(row.state, State::Up | State::Slow);
+        let is_responding = row.state.responds();
         let value = format_ms(last_us.or_else(|| latest_latency(row)).filter(|_| is_responding));
         // Move the text's baseline down by 4 pixels, to centre the label vertically on the plotted
         // line.

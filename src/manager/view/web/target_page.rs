@@ -151,7 +151,7 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5
         uptime_tiles("Uptime", age, |title, days| uptime_tile(view, status.name, title, days, age));
 
     // While the target doesn't respond, its latest successes are from before the outage.
-    if status.state.is_responding() != Some(true) && !status.address.kind.is_heartbeat() {
+    if !status.state.responds() && !status.address.kind.is_heartbeat() {
         return [day, week, month, Html::default(), Html::default()];
     }
     if status.address.kind.is_heartbeat() {

@@ -12,7 +12,7 @@ use crate::base::html::{Html, ToHtml, element, html};
 use crate::base::sort::CompactSort;
 use crate::base::text::capitalise;
 use crate::base::units::pluralize;
-use crate::manager::board::{AgentStatus, State};
+use crate::manager::board::AgentStatus;
 use crate::manager::view::line::{describe_recovery, problem_sentence, worst_first};
 use crate::manager::view::locations::{self, StateClass};
 use crate::manager::view::tally::Tally;
@@ -310,7 +310,7 @@ fn problem_targets(view: &View) -> Vec<&ListedTarget> {
     problems.retain(|target| target.overall.has_problem() && !has_lost_agents(view, target));
     if is_own_site_down(view) {
         // The results of other sites stop some time before their connections time out.
-        problems.retain(|target| !matches!(target.overall.state, State::Stale | State::Unknown));
+        problems.retain(|target| !target.overall.state.is_unmeasured());
     }
     problems
 }
@@ -319,7 +319,7 @@ fn problem_targets(view: &View) -> Vec<&ListedTarget> {
 fn has_lost_agents(view: &View, target: &ListedTarget) -> bool {
     let mut agents =
         view.lines().iter().filter(|agent| view.is_probed_by(target, agent)).peekable();
-    matches!(target.overall.state, State::Stale | State::Unknown)
+    target.overall.state.is_unmeasured()
         && !target.overall.is_paused()
         && agents.peek().is_some()
         && agents.all(|agent| agent.is_lost)
