@@ -339,6 +339,11 @@ fn recent_stats(rows: &[&RowStatus]) -> RecentStats {
 }
 
 impl<'a> TargetStatus<'a> {
+    /// Returns the target's row for `agent`, if that probes it.
+    pub fn row_of(&self, agent: &Name) -> Option<&'a RowStatus> {
+        self.rows.iter().copied().find(|row| row.agent == *agent)
+    }
+
     /// Combines the per-agent statuses of one target, or returns `None` if there are none.
     pub fn from_rows(rows: impl Iterator<Item = &'a RowStatus>) -> Option<TargetStatus<'a>> {
         let rows: Vec<&RowStatus> = rows.collect();

@@ -160,7 +160,7 @@ fn describe_targets(
     let mut own = Vec::new();
     let mut others = Vec::new();
     for target in snapshot.targets() {
-        let row = target.rows.iter().find(|row| row.agent == *agent);
+        let row = target.row_of(agent);
         let status = row.map_or(target.overall, |row| row.own_status()).counted_as();
         if devices.site_of(target.name) == Some(agent) {
             own.push((status, target.name.as_str()));

@@ -264,7 +264,7 @@ fn merge_cells(cells: &[&Cell]) -> Option<Cell> {
 
 /// Returns the status of `target` from `agent`, or `None` if that agent doesn't probe it.
 fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
-    let row = target.rows.iter().find(|row| row.agent == agent.name)?;
+    let row = target.row_of(&agent.name)?;
     if target.is_paused() {
         return Some(Cell::with_text(StateClass::Muted, "-"));
     }
@@ -302,7 +302,7 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
 /// Like [`cell`], but has the reason of a failed check in place of an earlier latency.
 fn latest_check_cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     let cell = cell(target, agent)?;
-    let row = target.rows.iter().find(|row| row.agent == agent.name)?;
+    let row = target.row_of(&agent.name)?;
     match (cell.class, row.why) {
         (StateClass::Up | StateClass::Slow, Some(why)) => {
             let reason = Reason::new(&target.address.kind, why, &row.text);
@@ -410,7 +410,7 @@ pub fn describe_missing_agents(
 fn caveat(target: &TargetStatus<'_>, agents: &[impl Borrow<AgentStatus>]) -> Option<String> {
     agents.iter().map(Borrow::borrow).find_map(|agent: &AgentStatus| {
         let link = agent.link.as_ref()?;
-        let row = target.rows.iter().find(|row| row.agent == agent.name)?;
+        let row = target.row_of(&agent.name)?;
         if link.rejected.is_some() && row.at.is_none() {
             return Some(format!("{} rejected its configuration", agent.name));
         }

@@ -282,7 +282,7 @@ fn latest_check_time(target: &TargetStatus<'_>, index: &AgentIndex<'_>) -> Optio
         return target.rows.iter().filter_map(|row| Some(row.last_run?.at)).max();
     }
     let times = index.of(target).into_iter().filter_map(|agent| {
-        let at = target.rows.iter().find(|row| row.agent == agent.name)?.at?;
+        let at = target.row_of(&agent.name)?.at?;
         let ahead_ms = agent.link.as_ref().and_then(|link| link.clock_offset_ms).unwrap_or(0);
         Some(Wall(at.0.saturating_add_signed(ahead_ms.saturating_neg())))
     });
