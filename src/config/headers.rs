@@ -8,10 +8,10 @@ use crate::base::secret::{HEADERS_MAX, HeaderTemplate};
 impl Keys<'_, '_> {
     /// Parses or serializes a key that holds HTTP headers, whose values may refer to environment
     /// variables.
-    pub fn headers(&mut self, name: &'static str, slot: &mut Vec<HeaderTemplate>) {
+    pub fn headers(&mut self, slot: &mut Vec<HeaderTemplate>) {
         let hides_secrets = self.hides_secrets();
         let write = |headers: &Vec<HeaderTemplate>| write_templates(headers, hides_secrets);
-        self.key(name, slot, |cx| read_headers(cx, HEADERS_MAX, HeaderTemplate::new), write);
+        self.key("headers", slot, |cx| read_headers(cx, HEADERS_MAX, HeaderTemplate::new), write);
     }
 }
 

@@ -184,7 +184,7 @@ impl Entry for AlertRule {
         self.infers_format = method.body.is_none();
         self.method = method.into_method();
         keys.describe("additional headers for a webhook");
-        keys.headers("headers", &mut self.headers);
+        keys.headers(&mut self.headers);
         keys.describe(PROXY_DESCRIPTION);
         keys.url::<ProxyUrl>("proxy", &mut self.proxy);
 

@@ -40,7 +40,7 @@ pub fn preset_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     keys.describe("the path and query to request");
     keys.validated_string("path", &mut preset.path, "a path in quotes", check_path);
     keys.describe("set one as `headers.NAME VALUE`");
-    keys.headers("headers", headers);
+    keys.headers(headers);
     keys.describe("the body to send");
     request_body_key(keys, request_body);
     keys.describe("the accepted statuses, such as `200,3xx`");

@@ -189,7 +189,7 @@ fn describe_joining(name: &Name, invitation: &str) -> String {
 fn public_address_hint(invitation: &str) -> Option<String> {
     let Invitation { manager, agent, .. } = invitation.parse().ok()?;
     let ip = manager.literal()?.ip();
-    if AddressScope::classify(ip, |_| false) == AddressScope::Public {
+    if AddressScope::is_public(ip) {
         return None;
     }
     Some(format!(

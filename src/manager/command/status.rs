@@ -88,7 +88,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let columns = size.map_or(usize::MAX, |size| size.columns);
     let columns_option = format!("--columns={columns}");
     let mut request = vec!["status"];
-    if args.get("--columns").is_none() {
+    if !args.flag("--columns") {
         request.push(&columns_option);
     }
     request.extend(args.words.iter().map(String::as_str));
@@ -425,7 +425,7 @@ fn settings_table(fleet: &Fleet, target: &Name, columns: usize) -> String {
 /// Returns the start, end, length and cause of a target's latest outages, the newest first.
 fn outage_rows(core: &Core, target: &Name, snapshot: &Snapshot) -> Vec<[String; 4]> {
     let ended = core.board().ended(target).into_iter();
-    let mut outages: Vec<Span> = ended.map(|it| Span { from: it.from, until: it.until }).collect();
+    let mut outages: Vec<Span> = ended.map(|it| it.span()).collect();
     outages.compact_sort_by_key(|outage| outage.from);
     keep_latest(&mut outages, OUTAGES_MAX);
     let causes = past_outages::causes(core.data(), &core.fleet(), target, &outages, snapshot.now);

@@ -169,8 +169,7 @@ impl LineStats {
             let number = (middle.0 - window.from.0) / part_ms;
             let first = (Span { from: middle, until: middle }, QualitySummary::default());
             let (span, summary) = self.parts.entry(number).or_insert(first);
-            *span =
-                Span { from: span.from.min(middle), until: span.until.max(middle.offset_by(1)) };
+            *span = span.hull(Span { from: middle, until: middle.offset_by(1) });
             summary.merge(quality);
         }
 

@@ -32,7 +32,7 @@ pub fn latest_runs(check_ins: &[JobRun], outages: &[DownSpan], timing: &Timing) 
             _ => Some(outage.from),
         };
         let during = check_ins[later..].iter().map(|run| run.at).take_while(|at| *at < end);
-        for next_check_in in during.chain([end.after(Duration::from_millis(1))]) {
+        for next_check_in in during.chain([end.offset_by(1)]) {
             let missed =
                 std::iter::successors(deadline, |at| deadline_after(at.before(grace), timing));
             let missed = missed.take_while(|at| *at < next_check_in).take(RUNS_MAX);

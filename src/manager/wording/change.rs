@@ -616,10 +616,11 @@ fn describe_unaffected(
     names: Names<'_>,
 ) -> Option<String> {
     let rows = &board.rows;
-    let span = Span { from: outage.was.since, until: outage.is.since };
-    let unaffected = rows.layout().rows_of(target).filter(|row| {
-        periods_in(&rows.timelines().row(*row).changes, &[State::Up, State::Slow]).covers(span)
-    });
+    let span = outage.previous_span();
+    let unaffected = rows
+        .layout()
+        .rows_of(target)
+        .filter(|row| lost_target::reached(&rows.timelines().row(*row).changes).covers(span));
     let sites = names.sites(unaffected.map(|row| &rows[row].agent));
     (!sites.is_empty())
         .then(|| format!(", but kept answering {}", format_list(&sites, MAX_LISTED_NAMES)))

@@ -69,7 +69,7 @@ impl SiteText<'_> {
     }
 
     fn timeline(&self) -> &SiteTimeline {
-        &self.board.agents[self.agent].history.timeline
+        &self.live().history.timeline
     }
 
     /// Returns the timeline that reaches back to the start of the site's episodes.
@@ -144,13 +144,13 @@ impl SiteText<'_> {
     /// Describes a change that concerns the agent itself: a loss of contact, or the start or the end of its
     /// trouble. Returns `None` for a change of the site's network.
     pub fn describe_agent(&self) -> Option<String> {
-        let SiteText { board, agent, change, names, .. } = *self;
+        let SiteText { board, change, names, .. } = *self;
         let name = &self.live().name;
         let link = self.live().link.as_ref();
         let state = match (change.is.condition, change.was.condition) {
             // An agent that has reconnected keeps the `Away` condition until its results arrive.
             (Condition::Away, _) if link.is_some_and(|link| link.connected) => {
-                match names.targets(board.lost_targets_of(&board.agents[agent].name)).as_slice() {
+                match names.targets(board.lost_targets_of(name)).as_slice() {
                     [] => NOT_DELIVERING.to_string(),
                     lost => {
                         format!("{NOT_DELIVERING}: cannot check {}", format_list(lost, LOST_MAX))
@@ -191,7 +191,7 @@ impl SiteText<'_> {
 
     /// Lists the targets whose latest probe did not succeed.
     pub fn describe_unresponsive(&self) -> Option<String> {
-        let rows = self.board.rows.of_agent(self.agent).map(|row| &self.board.rows[row]);
+        let rows = self.board.rows.probed_by(self.agent);
         let failing = rows.filter(|row| {
             let may_be_off = row.has_alerts_off && row.scope() == Some(AddressScope::Private);
             !row.last_probe_succeeded() && !row.target.kind.is_heartbeat() && !may_be_off

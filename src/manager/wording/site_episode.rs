@@ -21,8 +21,7 @@ pub(super) struct Remainder {
 impl SiteText<'_> {
     /// Returns the length of the period that a recovery sums up, unless that is zero.
     pub fn summed_length(&self) -> Option<Duration> {
-        let Span { from, until } = self.summed_span();
-        Some(until.since(from)).filter(|length| !length.is_zero())
+        Some(self.summed_span().length()).filter(|length| !length.is_zero())
     }
 
     /// Returns the outages within the period that a recovery sums up, or none unless all are known.

@@ -481,7 +481,7 @@ impl Link {
     }
 
     fn publish_even_if_stopped(&self) {
-        let mut link = lock(&self.inner).link_state();
+        let mut link = self.shown();
         if link.is_revoked {
             link.connected = false;
             link.last_error = admission::REVOKED.to_string();

@@ -4,7 +4,7 @@ use crate::base::hint;
 use crate::fleet::Fleet;
 use crate::fleet::edit::{Section, Selector};
 use crate::model::Name;
-use crate::model::maintenance::Pattern;
+use crate::model::maintenance::{Pattern, selects_group};
 
 /// Returns lines with the commands that remove the receivers, exports, logins and agents of the groups
 /// among `words`. What other groups or targets use is left alone.
@@ -15,13 +15,13 @@ pub(super) fn describe(fleet: &Fleet, words: &[String]) -> Vec<String> {
 
     let mut rest = fleet.clone();
     let mut members = Vec::new();
-    for group in rest.groups.iter_mut().filter(|group| selects(&patterns, &group.name)) {
+    for group in rest.groups.iter_mut().filter(|group| selects_group(&patterns, &group.name)) {
         members.append(&mut group.agents);
     }
     // These never leave their group, because an agent without one gets other people's targets.
     members.retain(|agent| !agent.names_built_in() && rest.groups_of(agent).is_empty());
     let mut groups = Vec::new();
-    for group in fleet.groups.iter().filter(|group| selects(&patterns, &group.name)) {
+    for group in fleet.groups.iter().filter(|group| selects_group(&patterns, &group.name)) {
         let own = group.agents.iter().filter(|agent| members.contains(agent));
         let own: Vec<&str> = own.map(Name::as_str).collect();
         let mut settings = String::new();
@@ -66,7 +66,7 @@ pub(super) fn describe(fleet: &Fleet, words: &[String]) -> Vec<String> {
 
 /// Returns the receivers and exports that name groups among `removed`, and no other group or wildcard.
 pub(super) fn subscribers(fleet: &Fleet, removed: &[Pattern]) -> Vec<Selector> {
-    let groups = fleet.group_names().filter(|group| selects(removed, group));
+    let groups = fleet.group_names().filter(|group| selects_group(removed, group));
     let groups: Vec<Pattern> = groups.map(Pattern::of_group).collect();
     let alerts = fleet.alerts.iter().map(|rule| (Section::Alert, &rule.name, &rule.targets));
     let exports = fleet.export.iter().map(|rule| (Section::Export, &rule.name, &rule.targets));
@@ -87,10 +87,6 @@ pub(super) fn describe_remaining(fleet: &Fleet, mut subscribers: Vec<Selector>) 
     format!(
         "warning: a receiver or export that also names a target remains, and now covers every site that probes it; if it was the group's, run: {command}\n"
     )
-}
-
-fn selects(patterns: &[Pattern], group: &Name) -> bool {
-    patterns.iter().any(|pattern| pattern.matches_group(group))
 }
 
 fn remove_command(entries: &[Selector]) -> Option<String> {

@@ -113,7 +113,7 @@ pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {
 }
 
 fn print(text: &str) {
-    cli::print(&terminal::fit(&text::escape_lines(text)));
+    cli::print_message(&text::escape_lines(text));
 }
 
 fn page_url(bound: SocketAddr) -> String {

@@ -149,14 +149,14 @@ impl Ledger {
         for period in periods {
             let first = self.0.partition_point(|(span, _)| span.until <= period.from);
             for (span, time_use) in &self.0[first..] {
-                let Some(Span { from, until }) = span.overlap(period) else { break };
+                let Some(part) = span.overlap(period) else { break };
                 let total_ms = match time_use {
                     TimeUse::Up => &mut totals.up_ms,
                     TimeUse::Down => &mut totals.down_ms,
                     TimeUse::Excluded => &mut totals.excluded_ms,
                     TimeUse::Unobserved(_) => &mut totals.unobserved_ms,
                 };
-                *total_ms += until.0 - from.0;
+                *total_ms += part.length_ms();
             }
         }
         totals

@@ -336,7 +336,7 @@ fn target_report(accountant: &Accountant<'_>, target: &CatalogueTarget) -> Optio
 
     let end = existed.iter().next_back().unwrap_or(last_selected).until;
     // `end` is exclusive, so look up the group just before it.
-    let group = target.group_at(end.before(Duration::from_millis(1)));
+    let group = target.group_at(end.offset_by(-1));
     let name = selection.former_name(target, group).unwrap_or(target.name());
     let (mut all, mut agents) = statistics(history, label, selection);
     agents.retain(|(agent, _)| {

@@ -284,7 +284,7 @@ fn latest_check_time(target: &TargetStatus<'_>, index: &AgentIndex<'_>) -> Optio
     let times = index.of(target).into_iter().filter_map(|agent| {
         let at = target.row_of(&agent.name)?.at?;
         let ahead_ms = agent.link.as_ref().and_then(|link| link.clock_offset_ms).unwrap_or(0);
-        Some(Wall(at.0.saturating_add_signed(ahead_ms.saturating_neg())))
+        Some(at.offset_by(ahead_ms.saturating_neg()))
     });
     times.max()
 }

@@ -403,7 +403,9 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
     /// Ends an outage if the target has moved to another group and a new address between the last
     /// probe and `at`, because the outage was that of another customer's device.
     fn end_outage_at_relocation(&mut self, target: &CatalogueTarget, at: Wall) {
-        let Some((State::Down, _)) = self.timeline.decided() else { return };
+        if !self.is_down() {
+            return;
+        }
         if let Some(moved) = target.relocated_by(at).filter(|at| self.timeline.last < Some(*at)) {
             self.timeline.record_unknown(moved);
         }
