@@ -1,6 +1,8 @@
 //! The titles by which people know targets and sites.
 
+use crate::base::text::format_list;
 use crate::fleet::{BUILT_IN, Fleet, Selection};
+use crate::manager::board::MAX_LISTED_NAMES;
 use crate::model::alert::Subject;
 use crate::model::maintenance::TargetAndGroup;
 use crate::model::wording::MANAGERS_SITE;
@@ -94,6 +96,12 @@ impl<'a> Names<'a> {
     pub fn sites(self, agents: impl IntoIterator<Item = &'a Name>) -> Vec<&'a str> {
         let agents = self.audience.list_agents(agents).into_iter();
         agents.map(|agent| self.site(agent)).collect()
+    }
+
+    /// Lists the [sites](Names::sites) of `agents` in one text, unless there are none.
+    pub fn list_sites(self, agents: impl IntoIterator<Item = &'a Name>) -> Option<String> {
+        let sites = self.sites(agents);
+        (!sites.is_empty()).then(|| format_list(&sites, MAX_LISTED_NAMES))
     }
 
     /// Like [`Selection::list_targets`], but with titles.

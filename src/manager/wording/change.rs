@@ -198,9 +198,8 @@ fn describe_closure(board: &Board, subject: &Subject, name: &str, names: Names<'
                 let agreeing = board.rows_named(subject.name()).filter(|row| {
                     rows.timelines().row(*row).state().is_responding() == is_responding
                 });
-                let sites = names.sites(agreeing.map(|row| &rows[row].agent));
-                if !sites.is_empty() {
-                    views.push(format!("{words} from {}", format_list(&sites, MAX_LISTED_NAMES)));
+                if let Some(sites) = names.list_sites(agreeing.map(|row| &rows[row].agent)) {
+                    views.push(format!("{words} from {sites}"));
                 }
             }
             let reason = "the agents that saw its problem no longer count";
@@ -594,9 +593,8 @@ fn describe_failing_sites(board: &Board, target: TargetNo, names: Names<'_>) -> 
             && row.last_probe_failed()
             && names.audience.has_agent(&row.agent)
     });
-    let sites = names.sites(failing.iter().map(|row| &row.agent));
-    (!sites.is_empty())
-        .then(|| format!(", but not yet from {}", format_list(&sites, MAX_LISTED_NAMES)))
+    let sites = names.list_sites(failing.iter().map(|row| &row.agent))?;
+    Some(format!(", but not yet from {sites}"))
 }
 
 /// Returns a suffix that names the site of a grouped target, if only one agent probes it.
@@ -621,9 +619,8 @@ fn describe_unaffected(
         .layout()
         .rows_of(target)
         .filter(|row| lost_target::reached(&rows.timelines().row(*row).changes).covers(span));
-    let sites = names.sites(unaffected.map(|row| &rows[row].agent));
-    (!sites.is_empty())
-        .then(|| format!(", but kept answering {}", format_list(&sites, MAX_LISTED_NAMES)))
+    let sites = names.list_sites(unaffected.map(|row| &rows[row].agent))?;
+    Some(format!(", but kept answering {sites}"))
 }
 
 /// Describes an outage that was discovered only after it ended.

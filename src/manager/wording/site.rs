@@ -292,10 +292,8 @@ impl SiteText<'_> {
                 && other.is_apart_from(self.live())
                 && names.audience.has_agent(&other.name)
         });
-        let sites = names.sites(others.map(|other| &board.agents[other].name));
-        let list = format_list(&sites, MAX_LISTED_NAMES);
-        (!sites.is_empty())
-            .then(|| format!("so is the path from {list}, so check the manager's own line"))
+        let list = names.list_sites(others.map(|other| &board.agents[other].name))?;
+        Some(format!("so is the path from {list}, so check the manager's own line"))
     }
 
     /// Describes the other sites, for an alert about one that has had no contact `since` that time.
@@ -308,8 +306,7 @@ impl SiteText<'_> {
             .partition(|other| is_down(other, now));
         let list = |is_listed: &dyn Fn(&LiveAgent) -> bool| {
             let listed = down.iter().filter(|site| is_listed(site));
-            let sites = names.sites(listed.map(|site| &site.name));
-            (!sites.is_empty()).then(|| format_list(&sites, MAX_LISTED_NAMES))
+            names.list_sites(listed.map(|site| &site.name))
         };
 
         let has_line = is_own_line_up(board, now);
