@@ -21,13 +21,6 @@ use crate::model::key::Identity;
 use crate::model::maintenance::{Span, any_matches};
 use crate::model::{Name, Wall};
 
-/// The position of a target in the fleet.
-#[derive(Debug, Clone, Copy)]
-pub struct Position {
-    /// The index in [`Fleet::targets`].
-    pub index: usize,
-}
-
 /// A fleet, together with the display names and display order of its targets.
 #[derive(Default)]
 pub struct DisplayNames {
@@ -36,9 +29,9 @@ pub struct DisplayNames {
     pub part: Selection,
 
     /// All targets, sorted by name.
-    pub all_targets: Vec<Position>,
+    pub all_targets: Vec<usize>,
     /// The publicly visible targets, sorted by public name.
-    pub public_targets: Vec<Position>,
+    pub public_targets: Vec<usize>,
     /// Maps the name of each publicly visible target to its public name.
     pub public_names: HashMap<Name, Name>,
     /// Maps a target's public name to its name in the fleet file. Targets whose two names are the
@@ -104,8 +97,8 @@ impl DisplayNames {
 
         let all_targets = positions_by_name(&fleet);
         let mut public_targets = all_targets.clone();
-        public_targets.retain(|position| public_names.contains_key(&targets[position.index].name));
-        public_targets.compact_sort_by_key(|position| &public_names[&targets[position.index].name]);
+        public_targets.retain(|&position| public_names.contains_key(&targets[position].name));
+        public_targets.compact_sort_by_key(|&position| &public_names[&targets[position].name]);
 
         DisplayNames {
             part: Selection::except(&fleet.page.hide),
@@ -172,10 +165,10 @@ impl DisplayNames {
 }
 
 /// Returns the positions of the fleet's targets, sorted by target name.
-fn positions_by_name(fleet: &Fleet) -> Vec<Position> {
+fn positions_by_name(fleet: &Fleet) -> Vec<usize> {
     let targets = &fleet.targets;
-    let mut positions = Vec::from_iter((0..targets.len()).map(|index| Position { index }));
-    positions.compact_sort_by_key(|position| &targets[position.index].name);
+    let mut positions = Vec::from_iter(0..targets.len());
+    positions.compact_sort_by_key(|&position| &targets[position].name);
     positions
 }
 

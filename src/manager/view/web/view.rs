@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 use super::components::UptimeSummary;
 use super::own_sites::lines_of_group;
 use super::page::Parts;
-use super::public_names::{DisplayNames, Position};
+use super::public_names::DisplayNames;
 use super::query::Query;
 use super::strip::Scale;
 use super::time_range::ChartRange;
@@ -85,7 +85,7 @@ pub struct OperatorView {
 
 /// A target that is visible in a [`View`].
 pub struct ListedTarget {
-    position: Position,
+    position: usize,
     pub section: Section,
     pub overall: OverallStatus,
 }
@@ -127,7 +127,7 @@ impl OperatorView {
 
     /// Returns a target's entry in the fleet file.
     pub fn config(&self, target: &ListedTarget) -> &FleetTarget {
-        &self.fleet.targets[target.position.index]
+        &self.fleet.targets[target.position]
     }
 }
 
@@ -145,8 +145,7 @@ impl View {
         let is_operator = operator.is_some();
         let positions = if is_operator { &names.all_targets } else { &names.public_targets };
 
-        let target_names =
-            positions.iter().map(|position| &names.fleet.targets[position.index].name);
+        let target_names = positions.iter().map(|&position| &names.fleet.targets[position].name);
         let board = core.board();
         let states = board.states(target_names, now);
         let (agents, events) = board.agents_and_events(now);
@@ -157,11 +156,11 @@ impl View {
             // A target briefly has no state while a new fleet is applied.
             let Some(mut overall) = state else { continue };
             if !is_operator {
-                let name = &names.fleet.targets[position.index].name;
+                let name = &names.fleet.targets[position].name;
                 let since = overall.since.map(|since| names.visible_from(name, since));
                 overall = OverallStatus { since, ..without_locations(overall) };
             }
-            let config = &names.fleet.targets[position.index];
+            let config = &names.fleet.targets[position];
             let site = operator.as_ref().and_then(|it| it.devices.site_of(&config.name));
             let section = section_of(config, site, &names.fleet);
             targets.push(ListedTarget { position, section, overall });
@@ -211,7 +210,7 @@ impl View {
     }
 
     fn config(&self, target: &ListedTarget) -> &FleetTarget {
-        &self.names.fleet.targets[target.position.index]
+        &self.names.fleet.targets[target.position]
     }
 
     pub fn display_name(&self, target: &ListedTarget) -> &Name {
