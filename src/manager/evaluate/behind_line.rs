@@ -227,7 +227,7 @@ pub(super) fn excuse(
     let mut changes = timeline.changes.to_vec();
     let overdue = Spans::new(overdue);
     for (mut outage, back_at) in excused {
-        if back_at < outage.until && overdue.within(outage).next().is_some() {
+        if back_at < outage.until && overdue.overlaps(outage) {
             outage.until = back_at;
             let next = changes.partition_point(|(at, _)| *at <= back_at);
             if outage.from < back_at && changes[next - 1].0 < back_at {

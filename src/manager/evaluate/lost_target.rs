@@ -59,7 +59,7 @@ pub fn losses(failures: impl Iterator<Item = Span>, reached: &Spans) -> Vec<Span
 pub fn whole_failures(row: &[StateChange], parts: &[Span]) -> Spans {
     let parts = Spans::new(parts.to_vec());
     let failures = periods_in(row, &[State::Down, State::Unreachable]);
-    let whole = failures.iter().filter(|failure| parts.within(*failure).next().is_some());
+    let whole = failures.iter().filter(|failure| parts.overlaps(*failure));
     Spans::from_iter(whole)
 }
 

@@ -118,8 +118,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Iterates over the agents outside the scope that `target` was assigned to during the window.
     fn unread_agents<'w>(&'w self, target: &'w CatalogueTarget) -> impl Iterator<Item = &'w Name> {
         self.scope.catalogue.candidate_agents(target).into_iter().filter(move |agent| {
-            !self.scope.has_agent(agent)
-                && self.assigned(target, agent).within(self.scope.window).next().is_some()
+            !self.scope.has_agent(agent) && self.assigned(target, agent).overlaps(self.scope.window)
         })
     }
 }

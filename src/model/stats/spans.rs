@@ -64,6 +64,11 @@ impl Spans {
         self.after(span.from).iter().map_while(move |known| known.overlap(span))
     }
 
+    /// Returns whether any of `span` is in the set.
+    pub fn overlaps(&self, span: Span) -> bool {
+        self.within(span).next().is_some()
+    }
+
     pub fn intersection(&self, other: &Spans) -> Spans {
         Spans(self.iter().flat_map(|span| other.within(span)).collect())
     }

@@ -97,8 +97,7 @@ pub(super) fn unexplained(
     let troubled = Spans::from_iter(degraded.iter().map(DegradedPeriod::span).chain(down.clone()));
     let mut parts = Vec::new();
     for span in Spans::new(unanswered).iter() {
-        let length_min =
-            if troubled.within(span).next().is_some() { SIGNIFICANT } else { Duration::ZERO };
+        let length_min = if troubled.overlaps(span) { SIGNIFICANT } else { Duration::ZERO };
         parts.extend(subtract(span, &down).into_iter().filter(|it| it.length() >= length_min));
     }
     parts

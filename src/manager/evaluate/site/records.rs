@@ -604,7 +604,7 @@ pub fn network_faults(
     let lans_at = |at| histories.iter().find_map(|records| records.line.lans(at));
     let mut faults = NetworkFaults { lans: lans_at(Wall::ONGOING), ..NetworkFaults::default() };
     for span in Spans::from_iter(outages.iter().map(SiteOutage::span)).iter() {
-        let includes = |periods: &Spans| periods.within(span).next().is_some();
+        let includes = |periods: &Spans| periods.overlaps(span);
         let lans = lans_at(span.until);
         // The records of older agents, which have no address, keep their verdicts.
         if includes(&line) || (lans.is_some() && (includes(&lan) || includes(&host))) {
@@ -619,7 +619,7 @@ pub fn network_faults(
     // Agents that don't record their router's state keep their verdicts here too.
     let watched = Spans::from_iter(routers.iter().map(|period| period.span));
     let mut interruptions: Vec<Span> = line.iter().chain(lan.iter()).collect();
-    interruptions.retain(|span| watched.within(*span).next().is_some());
+    interruptions.retain(|span| watched.overlaps(*span));
     faults.interruptions = Spans::new(interruptions);
     let suppression =
         |span: Span| Suppression { last_answer: span.from.before(CLOCK_TOLERANCE), span };

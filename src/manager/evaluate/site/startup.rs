@@ -84,7 +84,7 @@ pub(super) fn split_by_router(outages: &[SiteOutage], routers: &[RouterPeriod]) 
         });
     let mut parts = Vec::new();
     for &outage in outages {
-        let overlaps = |periods: &Spans| periods.within(outage.span()).next().is_some();
+        let overlaps = |periods: &Spans| periods.overlaps(outage.span());
         let state = if overlaps(&up) { RouterState::Up } else { RouterState::Unknown };
         if !outage.is_of_network() || ![&up, &down, &unknown].into_iter().any(overlaps) {
             parts.push(outage);

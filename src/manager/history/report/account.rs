@@ -244,7 +244,7 @@ impl<'w> Accountant<'w> {
         let first = changes.iter().take_while(|(_, state)| *state == State::Unknown).count();
         let with_results = periods_in(&changes[first..], &states);
         let mut gaps = Vec::from(with_results.complement());
-        gaps.retain(|gap| missing.within(*gap).next().is_some());
+        gaps.retain(|gap| missing.overlaps(*gap));
         let extended = widened(&missing, self.margin(target)).intersection(&Spans::new(gaps));
         Spans::from_iter(missing.iter().chain(extended.iter()))
     }

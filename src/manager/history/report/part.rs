@@ -58,7 +58,7 @@ pub(super) fn split(
     let mut groups = Vec::new();
     for (span, group) in known.groups() {
         let is_former = group != target.group.as_ref() && !groups.contains(&group);
-        if is_former && target.existed.within(span).next().is_some() {
+        if is_former && target.existed.overlaps(span) {
             groups.push(group);
         }
     }

@@ -52,7 +52,7 @@ pub fn build(
         sender: sender_lines(fleet),
         sites: vec![site],
         deleted: history.deleted().into_iter().filter(|(name, _)| name == agent).collect(),
-        has_deleted_time: history.deleted_time(agent).within(window).next().is_some(),
+        has_deleted_time: history.deleted_time(agent).overlaps(window),
         is_approximate: history.is_approximate(agent),
         pending: Vec::from_iter(pending),
         is_pending,

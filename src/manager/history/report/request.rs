@@ -144,7 +144,7 @@ fn former_group(catalogue: &Catalogue, patterns: &[Pattern], month: Month) -> Op
     for target in catalogue.targets() {
         let group = target.configured_group_at(until);
         if any_matches(patterns, (&target.label, group))
-            && target.lifetime().within(Span { from, until }).next().is_some()
+            && target.lifetime().overlaps(Span { from, until })
         {
             groups.push(group);
         }

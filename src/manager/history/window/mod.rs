@@ -474,7 +474,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
                 let has_records = self.rows_of(&target.label, agent).next().is_some();
                 if !has_records
                     && self.scope.has_agent(agent)
-                    && self.assigned(target, agent).within(self.scope.window).next().is_some()
+                    && self.assigned(target, agent).overlaps(self.scope.window)
                 {
                     rows.insert(RowName { target: target.label.clone(), agent: agent.clone() });
                 }

@@ -175,7 +175,7 @@ impl<'d> StoredHistory<'d> {
         if let Some(HistoryEvidence { inventory, .. }) = &evidence {
             let described = inventory.described(None);
             let mut gaps = Vec::from(unarchived.without(&past.archived));
-            gaps.retain(|gap| gap.until == needed.until || described.within(*gap).next().is_some());
+            gaps.retain(|gap| gap.until == needed.until || described.overlaps(*gap));
             unarchived = Spans::new(gaps);
             past.finish_archive(scope, &unarchived);
             uncounted_from = self.first_uncounted(scope, inventory);

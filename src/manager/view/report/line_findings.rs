@@ -167,7 +167,7 @@ impl<'r> LineFindings<'r> {
         let has_ended = incidents.clone().all(|incident| incident.until.is_some());
         let times = self.describe_times(period.from, ms, has_ended);
         let mut text = format!(" The worst poor period {times}, with {}.", extents.join(" and "));
-        if self.down.time.overlap_ms(period.from, period.until) > 0 {
+        if self.down.time.overlaps(*period) {
             text += " That length leaves out the time in which the internet was down.";
         }
         Some(text)
