@@ -240,7 +240,7 @@ impl Fleet {
 
 /// Returns whether a target may respond without the line, judging by its address or its domain.
 fn is_within_site(target: &FleetTarget, fleet: &Fleet) -> bool {
-    if target.effective_settings(fleet.defaults.settings).needs_line == Some(true) {
+    if fleet.settings_of(target).needs_line == Some(true) {
         return false;
     }
     target.address.host.is_local()

@@ -273,7 +273,7 @@ impl FleetTarget {
 impl Fleet {
     /// Iterates over the groups that are declared or that a target is in, with repeats.
     pub(crate) fn group_names(&self) -> impl Iterator<Item = &Name> {
-        let used = self.targets.iter().filter_map(|target| target.group.as_ref());
+        let used = self.used_groups();
         self.groups.iter().map(|group| &group.name).chain(used)
     }
 
@@ -535,7 +535,7 @@ impl Fleet {
 
     /// Returns the error message for a pattern that matches nothing, with a suggestion if possible.
     pub(crate) fn no_match_message(&self, pattern: &str) -> String {
-        let mut used_groups = self.targets.iter().filter_map(|target| target.group.as_ref());
+        let mut used_groups = self.used_groups();
         if used_groups.any(|group| group.as_str() == pattern) {
             return format!("no target is named {pattern}: did you mean {GROUP}{pattern}?");
         }

@@ -240,6 +240,26 @@ impl Fleet {
         self.groups.iter().find(|group| group.name == *name && !group.agents.is_empty())
     }
 
+    /// Returns whether an active or invited agent is called `name`.
+    pub(crate) fn lists_agent(&self, name: &Name) -> bool {
+        self.all_agents().any(|agent| agent.name == *name)
+    }
+
+    /// Iterates over the active agents, except a built-in one that is only implied.
+    pub(crate) fn declared_agents(&self) -> impl Iterator<Item = &FleetAgent> {
+        self.agents.iter().filter(|agent| !agent.is_implied)
+    }
+
+    /// Iterates over the targets whose agents the manager has to choose.
+    pub(crate) fn targets_to_place(&self) -> impl Iterator<Item = &FleetTarget> {
+        self.targets.iter().filter(|target| target.probers().is_none())
+    }
+
+    /// Iterates over the group of each target that has one.
+    pub(crate) fn used_groups(&self) -> impl Iterator<Item = &Name> {
+        self.targets.iter().filter_map(|target| target.group.as_ref())
+    }
+
     /// Returns whether there is only one agent and no group, so that sites need no mention.
     pub(crate) fn is_single_site(&self) -> bool {
         self.all_agents().filter(|agent| !agent.is_implied).count() == 1

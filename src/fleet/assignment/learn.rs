@@ -124,7 +124,7 @@ impl Placements {
         fleet: &Fleet,
         sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
     ) -> Placements {
-        let unnamed = fleet.targets.iter().filter(|target| target.probers().is_none());
+        let unnamed = fleet.targets_to_place();
         let mut keyed: Vec<(String, &FleetTarget)> = unnamed
             .filter(|target| !self.on_host.contains(&target.name))
             .filter(|target| {
@@ -246,9 +246,7 @@ impl Placements {
     /// manager's LAN would then claim, each with the site's agents. These must be named, or the manager
     /// would probe another device. The edit must not have removed or reordered any targets.
     pub fn claimed_by_label(&self, before: &Fleet, after: &Fleet) -> Vec<(Name, Vec<Name>)> {
-        let is_label = |name: &Name| {
-            after.groups.iter().all(|group| group.name != *name || group.agents.is_empty())
-        };
+        let is_label = |name: &Name| after.site_group(name).is_none();
         let mut claimed = Vec::new();
         for (old, new) in before.targets.iter().zip(&after.targets) {
             let Some(agents) = &old.derived.group_agents else { continue };
@@ -276,7 +274,7 @@ impl Placements {
         }
         let roster = Roster::of(fleet);
         let mut targets = Vec::new();
-        for target in fleet.targets.iter().filter(|target| target.probers().is_none()) {
+        for target in fleet.targets_to_place() {
             let placement = self.of(target).filter(|placement| placement.stage == Stage::Elsewhere);
             let is_waiting_at_home = |(candidate, rule): (Candidate<'_>, Rule)| {
                 rule == Rule::OtherPlace
@@ -321,7 +319,7 @@ impl Placement {
     /// Drops the agents that have left the fleet or were revoked, and searches again if they were
     /// the only holders.
     fn forget_absent(&mut self, fleet: &Fleet, is_revoked: impl Fn(&Name) -> bool) {
-        let agents = || fleet.agents.iter().filter(|agent| !agent.is_implied).chain(&fleet.invited);
+        let agents = || fleet.declared_agents().chain(&fleet.invited);
         let had_holders = !self.holders.is_empty();
         for names in
             [&mut self.holders, &mut self.rivals, &mut self.private_for, &mut self.public_for]

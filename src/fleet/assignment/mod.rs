@@ -91,7 +91,7 @@ impl<'f> Roster<'f> {
             agent,
             is_grouped: grouped.contains(&agent.name) && !agent.is_built_in(),
         };
-        let agents = fleet.agents.iter().filter(|agent| !agent.is_implied);
+        let agents = fleet.declared_agents();
         let candidates: Vec<Candidate<'f>> = agents.map(candidate).collect();
         let customers = fleet.groups.iter().filter(|group| group.token_file.is_some());
         let mut all = fleet.all_agents();

@@ -236,7 +236,7 @@ impl Placements {
     ) -> bool {
         let mut holders = Vec::new();
         let mut anchors = HashSet::new();
-        for agent in fleet.agents.iter().filter(|agent| !agent.is_implied) {
+        for agent in fleet.declared_agents() {
             let is_at_home = match location(&agent.name) {
                 Some(location) => location == Location::Home,
                 None => agent.is_built_in() || self.home.holders.contains(&agent.name),
@@ -264,7 +264,7 @@ impl Placements {
         is_on_host: &dyn Fn(&Name) -> Option<bool>,
     ) -> bool {
         let mut host = Placement { stage: Stage::Home, ..UNTRIED.clone() };
-        for agent in fleet.agents.iter().filter(|agent| !agent.is_implied) {
+        for agent in fleet.declared_agents() {
             let is_here = is_on_host(&agent.name).unwrap_or_else(|| self.was_on_host(agent));
             let names = if is_here { &mut host.holders } else { &mut host.private_for };
             names.push(agent.name.clone());
@@ -295,7 +295,7 @@ impl Placements {
             return false;
         }
         let roster = Roster::of(fleet);
-        for target in fleet.targets.iter().filter(|target| target.probers().is_none()) {
+        for target in fleet.targets_to_place() {
             let Some(agents) = fleet.catalogue.last_agents(target) else { continue };
             if fleet.catalogue.was_placed(target) {
                 let placement = Arc::make_mut(self.by_address.entry(key_of(target)).or_default());

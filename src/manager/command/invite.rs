@@ -345,7 +345,7 @@ pub fn handle_invite(core: &Arc<Core>, agent: &str, address: Option<&str>) -> Re
     check_key_file_name(&agent, &core.fleet())?;
 
     let file = invitations::address_file(core.data(), &agent);
-    let is_known = core.fleet().all_agents().any(|known| known.name == agent);
+    let is_known = core.fleet().lists_agent(&agent);
     let earlier: Option<String> = if is_known { file.load()? } else { None };
     let address = address.or(earlier.as_deref());
     let listens_on = core.listens_on.get().copied();
@@ -362,13 +362,11 @@ pub fn handle_invite(core: &Arc<Core>, agent: &str, address: Option<&str>) -> Re
 /// account that macOS and Windows ignore case in file names, and that Windows reserves device
 /// names.
 fn check_key_file_name(name: &Name, fleet: &Fleet) -> Result<()> {
-    let agent_names = || fleet.all_agents().map(|agent| &agent.name);
-    if agent_names().any(|other| other == name) {
+    if fleet.lists_agent(name) {
         return Ok(());
     }
-    if let Some(other) =
-        agent_names().find(|other| other.as_str().eq_ignore_ascii_case(name.as_str()))
-    {
+    let mut names = fleet.all_agents().map(|agent| &agent.name);
+    if let Some(other) = names.find(|other| other.as_str().eq_ignore_ascii_case(name.as_str())) {
         return Err(Error::new(format!(
             "{name} differs from the agent {other} only in case: choose another name, or invite {other} to replace its machine"
         )));

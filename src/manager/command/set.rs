@@ -284,7 +284,7 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
         hints.extend(new_group.and_then(|group| after.new_group_warning(group)));
     }
 
-    let used: HashSet<&Name> = after.targets.iter().filter_map(|t| t.group.as_ref()).collect();
+    let used: HashSet<&Name> = after.used_groups().collect();
     for group in after.groups.iter().skip(before.groups.len()) {
         let name = &group.name;
         // A group with one agent may only be meant to name that site.

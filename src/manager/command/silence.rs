@@ -187,7 +187,7 @@ fn unmuted_sites_hint(patterns: &[Pattern], fleet: &Fleet) -> String {
 fn unmuted_devices_hint(patterns: &[Pattern], whole_sites: &[Pattern], core: &Core) -> String {
     let fleet = core.fleet();
     let devices = core.board().devices(&fleet);
-    let used_groups = BTreeSet::from_iter(fleet.targets.iter().filter_map(|it| it.group.as_ref()));
+    let used_groups = BTreeSet::from_iter(fleet.used_groups());
     let mut missing: BTreeMap<&Name, Vec<Pattern>> = BTreeMap::new();
     for target in fleet.targets.iter().filter(|it| !any_matches(patterns, it.name_and_group())) {
         let Some(agent) = devices.site_of(&target.name) else { continue };

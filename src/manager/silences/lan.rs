@@ -76,7 +76,7 @@ impl MutePeriod {
             if group.agents.len() != 1 || !selects_group(&self.targets, &group.name) {
                 continue;
             }
-            let mut used = fleet.targets.iter().filter_map(|target| target.group.as_ref());
+            let mut used = fleet.used_groups();
             if is_whole_site || used.all(|name| *name != group.name) {
                 self.lan_groups.push(group.name.clone());
             }

@@ -436,7 +436,7 @@ fn label(row: &Service) -> String {
 /// Returns how to limit a target of `fleet` to one site, unless all of them have their agents.
 fn site_hints(fleet: &Fleet, placements: &Placements, is_dry_run: bool) -> Vec<String> {
     let mut hints = Vec::new();
-    let open: Vec<_> = fleet.targets.iter().filter(|it| it.probers().is_none()).collect();
+    let open: Vec<_> = fleet.targets_to_place().collect();
     let Some(target) = open.first() else { return hints };
     let unplaced: Vec<_> = open.iter().filter(|it| !placements.is_at_home(it)).collect();
     let sites = fleet.groups.iter().filter(|group| !group.agents.is_empty());

@@ -300,7 +300,7 @@ fn add_agent(fleet: &mut Fleet, agent: &HostAgent, takes_over: bool) {
 
 /// Returns `name`, with a suffix if `fleet` has an agent that is called so.
 fn unused_name(fleet: &Fleet, name: Name) -> Name {
-    let is_used = name.names_built_in() || fleet.all_agents().any(|agent| agent.name == name);
+    let is_used = name.names_built_in() || fleet.lists_agent(&name);
     match format!("{name}-2").parse() {
         Ok(longer) if is_used => unused_name(fleet, longer),
         _ => name,

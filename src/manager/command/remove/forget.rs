@@ -132,7 +132,7 @@ fn former_agents(core: &Core, selectors: &[&str]) -> Vec<Name> {
     for agent in catalogue.former_agents() {
         let is_selected =
             any_matches(&named, (agent, None)) || catalogue.last_served_only(agent, &groups);
-        let is_invited_again = fleet.all_agents().any(|listed| listed.name == *agent);
+        let is_invited_again = fleet.lists_agent(agent);
         if !is_selected || is_invited_again {
             continue;
         }

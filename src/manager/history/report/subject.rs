@@ -37,10 +37,8 @@ impl Subject {
     ///
     /// Fails if an argument matches nothing, now or in the past.
     pub fn parse(texts: &[String], fleet: &Fleet) -> Result<Subject> {
-        let is_known = |name: &Name| {
-            fleet.all_agents().any(|agent| agent.name == *name)
-                || fleet.catalogue.remembers_agent(name)
-        };
+        let is_known =
+            |name: &Name| fleet.lists_agent(name) || fleet.catalogue.remembers_agent(name);
         let name = texts.iter().find_map(|text| {
             let known = text.parse().is_ok_and(|name| is_known(&name)).then_some(text.as_str());
             let site = known.or_else(|| fleet.find_site(text).map(Name::as_str));
