@@ -77,7 +77,7 @@ fn up_to_value(word: &str) -> String {
     word.split_once([':', ' ']).map_or_else(|| word.to_string(), |(key, _)| format!("{key}…"))
 }
 
-fn has_key(settings: &[Setting], key: &str) -> bool {
+pub fn has_key(settings: &[Setting], key: &str) -> bool {
     settings.iter().any(|setting| setting.key == key)
 }
 

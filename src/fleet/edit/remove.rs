@@ -9,7 +9,7 @@ use crate::base::hint;
 use crate::base::text::Join;
 use crate::fleet::{Contact, Fleet, FleetTarget};
 use crate::model::Name;
-use crate::model::maintenance::Pattern;
+use crate::model::maintenance::{Pattern, selects_group};
 
 /// The entries that were removed from a fleet.
 #[derive(Default)]
@@ -95,7 +95,7 @@ impl Fleet {
     fn release_agents(&mut self, words: &[String], entries: &[Selector]) {
         let patterns: Vec<Pattern> = words.iter().filter_map(|word| word.parse().ok()).collect();
         for group in &mut self.groups {
-            if patterns.iter().any(|pattern| pattern.matches_group(&group.name)) {
+            if selects_group(&patterns, &group.name) {
                 group
                     .agents
                     .retain(|it| !entries.contains(&Selector::new(Section::Agent, it.as_str())));

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use crate::base::error::{Error, Result};
 use crate::base::secret::Template;
 use crate::fleet::Fleet;
-use crate::fleet::edit::{Section, Selector, Setting};
+use crate::fleet::edit::{Section, Selector, Setting, has_key};
 use crate::manager::command::editor::FleetEditor;
 use crate::manager::fleet_file;
 use crate::model::Name;
@@ -69,7 +69,7 @@ pub(super) fn move_secrets(
             continue;
         };
         let file_key = format!("{key}_file");
-        if settings.iter().all(|setting| setting.key != file_key) {
+        if !has_key(&settings, &file_key) {
             // The value replaces one that is in a file.
             settings.push(Setting::new(&file_key, ""));
         }

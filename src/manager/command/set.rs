@@ -10,7 +10,7 @@ use crate::base::text::limit_lines;
 use crate::base::units::pluralize;
 use crate::config::PATTERNS_MAX;
 use crate::fleet::Fleet;
-use crate::fleet::edit::{Change, Section, Selector, Setting, SettingRow};
+use crate::fleet::edit::{Change, Section, Selector, Setting, SettingRow, has_key};
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
 use crate::manager::command::editor::{Edited, FleetEditor, JSON, escaped_lines};
 use crate::manager::command::secret_file;
@@ -127,9 +127,9 @@ pub(super) fn apply(
     settings: &[Setting],
 ) -> Result<Edited<SetOutcome>> {
     let settings = &secret_file::move_secrets(editor, &select, &with_implied(settings))?;
-    let lacks_format = has_value(settings, ["webhook", "webhook_file"])
-        && settings.iter().all(|setting| setting.key != "body");
-    let is_rename = settings.iter().any(|setting| setting.key == "name");
+    let lacks_format =
+        has_value(settings, ["webhook", "webhook_file"]) && !has_key(settings, "body");
+    let is_rename = has_key(settings, "name");
     let token = secret_file::NewToken::create(editor, &select, settings)?;
     let edited = editor.edit(|fleet| {
         let loaded = if is_rename { editor.loaded_fleet() } else { None };
@@ -141,7 +141,7 @@ pub(super) fn apply(
             changes
                 .extend(result.map_err(|error| error + &title_hint(&before, &selector, settings))?);
         }
-        if settings.iter().any(|setting| setting.key == "group") {
+        if has_key(settings, "group") {
             for (name, agents) in editor.placements(fleet).claimed_by_label(&before, fleet) {
                 let target = Selector::new(Section::Target, name.as_str());
                 let agents = Setting::new("agents", &agents.join(","));
@@ -169,7 +169,7 @@ fn refuse_port(fleet: &Fleet, selector: &Selector, settings: &[Setting]) -> Resu
     let port = settings.iter().find(|setting| setting.key == "port");
     let (Some(port), Section::Target | Section::Agent) = (port, section) else { return Ok(()) };
     let mut command = "set NAME address=HOST:PORT".to_string();
-    if settings.iter().all(|setting| setting.key != "address") {
+    if !has_key(settings, "address") {
         if let [index] = fleet.find(selector)?[..] {
             let entry = Selector::new(section, &fleet.names(section)[index]);
             let address =
@@ -206,7 +206,7 @@ pub(super) fn address_with_port(
 fn title_hint(fleet: &Fleet, entry: &Selector, settings: &[Setting]) -> String {
     let has_invalid_name =
         settings.iter().any(|it| it.key == "name" && it.value.parse::<Name>().is_err());
-    let has_title = settings.iter().any(|it| it.key == "title");
+    let has_title = has_key(settings, "title");
     match (entry.section, entry.name.parse()) {
         (Section::Target | Section::Group, _) if has_invalid_name => {
             "; to show any other text, set title= instead".to_string()
@@ -234,7 +234,7 @@ fn with_implied(settings: &[Setting]) -> Vec<Setting> {
         ["webhook", "webhook_file"].iter().any(|key| settings.contains(&Setting::new(key, "")));
     if resets_url && has_value(settings, ["smtp", "run"]) {
         for key in ["webhook_file", "body"] {
-            if settings.iter().all(|setting| setting.key != key) {
+            if !has_key(settings, key) {
                 all.push(Setting::new(key, ""));
             }
         }

@@ -12,7 +12,7 @@ use crate::base::error::{Error, Result};
 use crate::base::json;
 use crate::base::text::redact::redact_input;
 use crate::base::text::{Join, closest_match};
-use crate::fleet::edit::{Section, Selector, Setting, SettingRow, is_target_key};
+use crate::fleet::edit::{Section, Selector, Setting, SettingRow, has_key, is_target_key};
 use crate::fleet::{Fleet, naming};
 use crate::manager::command::add::{ADD, is_setting};
 use crate::manager::command::set::address_with_port;
@@ -214,7 +214,7 @@ impl View<'_> {
         if let Some(Setting { key, .. }) = synonym.filter(|_| entry.section == Section::Target) {
             return Err(format!("unknown key \"{key}\": did you mean address?").into());
         }
-        let sets_address = settings.iter().any(|setting| setting.key == "address");
+        let sets_address = has_key(&settings, "address");
         for setting in settings.iter_mut().filter(|setting| setting.key == "port") {
             if sets_address {
                 return Err(Error::new("the port is part of the address: type address=HOST:PORT"));
