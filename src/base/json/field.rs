@@ -100,6 +100,11 @@ impl Object<'_> {
         self
     }
 
+    /// Writes `key` as `true` if `is_set`, and otherwise omits it.
+    pub fn flag(&mut self, key: &str, is_set: bool) -> &mut Self {
+        self.field(key, &is_set.then_some(true))
+    }
+
     /// Writes a field, with `null` for `None`.
     pub fn or_null(&mut self, key: &str, value: Option<impl Field>) -> &mut Self {
         match value {

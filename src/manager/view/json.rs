@@ -15,7 +15,7 @@ pub fn status(snapshot: &Snapshot, receivers: &[Receiver], exports: &[ExportRow]
         o.objects("targets", snapshot.targets(), |o, target| write_target(o, &target))
             .objects("agents", &snapshot.agents, write_agent)
             .objects("invited", &snapshot.invited, |o, (name, can_join)| {
-                o.field("name", name).field("expired", &(!can_join).then_some(true));
+                o.field("name", name).flag("expired", !can_join);
             })
             .objects("alerts", receivers, write_receiver)
             .objects("exports", exports, write_export)
@@ -39,7 +39,7 @@ pub fn write_target(o: &mut Object<'_>, target: &TargetStatus<'_>) {
         .or_null("why", target.why)
         .field("flapping", &target.flapping)
         .or_null("muted", muted)
-        .field("paused", &target.is_paused().then_some(true))
+        .flag("paused", target.is_paused())
         .field("partly_since", &target.partial_outage_since)
         .field("cert_until", &target.certificate.map(|certificate| certificate.until))
         .field("cert", &target.certificate.and_then(|certificate| certificate.flaw))
@@ -71,7 +71,7 @@ pub fn write_agent(o: &mut Object<'_>, agent: &AgentStatus) {
     };
     o.field("name", &agent.name)
         .field("connected", &link.connected)
-        .field("revoked", &link.is_revoked.then_some(true))
+        .flag("revoked", link.is_revoked)
         .or_null("id", link.id)
         .or_null("last_seen", link.last_seen)
         .or_null("revision", link.revision.parse::<u64>().ok())
@@ -81,7 +81,7 @@ pub fn write_agent(o: &mut Object<'_>, agent: &AgentStatus) {
         .or_null("clock_offset_ms", link.clock_offset_ms)
         .or_null("rejected", link.rejected)
         .or_null("trouble", trouble)
-        .field("guessing", &agent.is_guessing.then_some(true))
+        .flag("guessing", agent.is_guessing)
         .or_null("uplink_down", agent.uplink_down)
         .f64("loss", agent.loss.fraction())
         .object("line", |o| write_line(o, &agent.line));
@@ -92,7 +92,7 @@ fn write_line(o: &mut Object<'_>, line: &CurrentLine) {
     let gateway = line.quality.gateway();
     o.field("state", &line.state)
         .f64("loss", line.quality.loss().fraction())
-        .field("unconfirmed", &line.quality.is_unconfirmed().then_some(true))
+        .flag("unconfirmed", line.quality.is_unconfirmed())
         .or_null("p50_us", latency.map(|latency| latency.p50_us))
         .or_null("jitter_us", latency.and_then(|latency| latency.jitter_us))
         .or_null("provider", line.provider)

@@ -119,7 +119,7 @@ impl Field for Notification {
                 .field("url", &self.url().map(str::to_string))
                 .field("count", &(self.events.len() as u64))
                 .field("events", &self.listed_events().to_vec())
-                .field("test", &self.test.then_some(true));
+                .flag("test", self.test);
         });
     }
 }
@@ -221,7 +221,7 @@ impl Field for AlertEvent {
                 .field("was_grade", &was_grade)
                 .field("closed", &self.closure.filter(|closure| *closure != Closure::Paused))
                 .field("urgent", &self.urgent)
-                .field("reminder", &self.is_reminder.then_some(true))
+                .flag("reminder", self.is_reminder)
                 .field("text", &self.text)
                 .field("url", &self.url)
                 .field("agents", &self.agents)

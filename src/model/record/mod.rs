@@ -524,7 +524,7 @@ impl Members for JobRun {
 
     fn write_members(&self, o: &mut Object<'_>) {
         o.str("note", "").field("check_in", &self.at);
-        o.field("failed", &self.has_failed.then_some(true));
+        o.flag("failed", self.has_failed);
     }
 }
 

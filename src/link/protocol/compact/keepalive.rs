@@ -20,7 +20,7 @@ pub(super) fn shorten(line: &[u8], previous: &Status) -> Option<String> {
         o.field("up_ms", &status.up.map(|up| up.up_ms));
         if let Some(quality) = status.line.and_then(|line| line.quality) {
             o.field("quality", &quality_row(&quality));
-            o.field("unconfirmed", &quality.unconfirmed.then_some(true));
+            o.flag("unconfirmed", quality.unconfirmed);
         }
     });
     let restored = restore(&json::parse(short.as_bytes()).ok()?, previous).ok()?;

@@ -30,7 +30,7 @@ impl Report {
                 site.write(o);
                 o.f64("loss", self.loss_at(&site.name).fraction());
                 let quality = site.quality.unwrap_or_default();
-                o.field("unconfirmed", &quality.is_unconfirmed().then_some(true));
+                o.flag("unconfirmed", quality.is_unconfirmed());
                 o.field("p50_us", &quality.latency().map(|latency| latency.p50_us));
                 o.field("unmeasured_ms", &Some(site.unmeasured.total_ms()).filter(|ms| *ms > 0));
             });
@@ -123,7 +123,7 @@ impl Report {
         self.write_totals(o, &target.name, &target.all);
         let tags = Some(target.tags.clone()).filter(|tags| !tags.is_empty());
         o.field("group", &target.group).field("tags", &tags);
-        o.field("removed", &target.removed.then_some(true));
+        o.flag("removed", target.removed);
         o.objects("agents", &target.agents, |o, (agent, stats)| self.write_stats(o, agent, stats));
         // Like `group`, the goal of a target that moved is that of its last part.
         if let Some(last) = target.rows().next_back() {

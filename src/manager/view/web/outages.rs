@@ -131,7 +131,7 @@ fn answer(
             sites.retain(|site| selection.has_agent(&site.name));
             o.objects("sites", &sites, |o, site| site.write(o));
         }
-        o.field("truncated", &(next.is_some() || complete_from.is_some()).then_some(true))
+        o.flag("truncated", next.is_some() || complete_from.is_some())
             .field("next", &next)
             .field("complete_from", &complete_from);
     });
