@@ -11,7 +11,6 @@ use crate::link::protocol::Hello;
 use crate::model::key::Key;
 use crate::model::{Id, KeyId, Name};
 use crate::sys::files::StateFile;
-use crate::sys::log;
 
 /// The user's request to replace the owner of the configuration with the joined manager.
 pub(super) struct Replacement {

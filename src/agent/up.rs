@@ -10,7 +10,7 @@ use super::control::{self, Readiness};
 use super::{handover, join, joined, options};
 use crate::base::error::{Error, Result};
 use crate::base::hint;
-use crate::base::json::{self, Field};
+use crate::base::json;
 use crate::model::Revision;
 use crate::model::invitation::Invitation;
 use crate::net::listen;
@@ -171,7 +171,7 @@ fn join_for_service(
         return Ok(None);
     };
     cli::print_message(&format!("joined the manager at {manager} as {agent}\n"));
-    let former = json::parse(&output).ok().and_then(|value| Revision::read(&value).ok());
+    let former = json::decode::<Revision>(&output).ok();
     if let Some(former) = &former {
         cli::print_message(&join::describe_replacement(&former.owner_name, how_to_empty));
     }

@@ -9,8 +9,8 @@ use crate::base::units::HostPort;
 use crate::line::path::Checkpoint;
 use crate::model::{Mono, Wall};
 use crate::probe::schedule::host_no;
+use crate::sys::clock;
 use crate::sys::files::{self, StateFile};
-use crate::sys::{clock, log};
 
 /// A checkpoint, and when it was taken. Release 0.5 didn't save that.
 #[derive(Default)]

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::str::FromStr;
 use std::sync::Arc;
 
-use super::{Member, Object, Value, array, string};
+use super::{Member, Object, Value, array, parse, string};
 
 /// A type that can be serialized to and deserialized from JSON.
 pub trait Field: Sized {
@@ -327,6 +327,11 @@ macro_rules! text_fields {
 }
 
 pub(crate) use text_fields;
+
+/// Parses a JSON document, and deserializes it.
+pub fn decode<T: Field>(bytes: &[u8]) -> Result<T, String> {
+    T::read(&parse(bytes).map_err(|error| error.to_string())?)
+}
 
 /// Deserializes a JSON string with `FromStr`.
 pub fn read_from_str<T: FromStr<Err = String>>(value: &Value<'_>) -> Result<T, String> {

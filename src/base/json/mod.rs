@@ -22,7 +22,7 @@ use std::borrow::Cow;
 use crate::base::text::display_as;
 
 pub(crate) use field::text_fields;
-pub use field::{Field, at_most, document, read_from_str, read_member};
+pub use field::{Field, at_most, decode, document, read_from_str, read_member};
 pub use reader::Kind;
 pub use reader::Reader;
 pub(crate) use table::{

@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::base::error::Result;
-use crate::base::json::{self, Field};
+use crate::base::json;
 use crate::manager::fleet_file::{absolute_path, is_same_file, read_record};
 use crate::sys::files::StateFile;
 
@@ -24,7 +24,7 @@ pub(super) fn save(data: &Path, path: &Path) -> Result<()> {
 /// controls the result, so the caller may only compare it with a path that it trusts.
 pub(super) fn read(data: &Path) -> Option<PathBuf> {
     let bytes = read_record(data, record(data).path())?;
-    let paths = Vec::<String>::read(&json::parse(&bytes).ok()?).ok()?;
+    let paths: Vec<String> = json::decode(&bytes).ok()?;
     let [directory, file] = &paths[..] else { return None };
     is_same_file(directory.as_ref(), ".".as_ref()).then(|| file.into())
 }

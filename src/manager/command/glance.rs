@@ -109,7 +109,7 @@ pub(super) fn handle_request(core: &Core, names: &[&str]) -> String {
 pub(super) fn fetch(ask: &AskManager<'_>, names: &[&str]) -> Option<HashMap<String, Glance>> {
     let names = if names.len() <= NAMES_MAX { names } else { &[] };
     let response = ask(&[&[REQUEST], names].concat()).ok()?;
-    let glances = Vec::<Glance>::read(&json::parse(response.as_bytes()).ok()?).ok()?;
+    let glances: Vec<Glance> = json::decode(response.as_bytes()).ok()?;
     Some(glances.into_iter().map(|glance| (glance.name.clone(), glance)).collect())
 }
 

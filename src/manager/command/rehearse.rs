@@ -39,8 +39,7 @@ pub const PROGRAM: Program = Program {
 /// The operation that replays past results against the alert rules. It runs as the owner of the
 /// data directory, and takes a serialized `RehearsalRequest` as input.
 pub const REHEARSE: FileOperation = FileOperation("@rehearse", |data, input| {
-    let value = json::parse(input).map_err(|error| Error::new(error.to_string()))?;
-    let request = RehearsalRequest::read(&value).map_err(Error::new)?;
+    let request: RehearsalRequest = json::decode(input)?;
     Ok(Some(request.execute(data)?.into_bytes()))
 });
 

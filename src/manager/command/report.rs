@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::base::error;
-use crate::base::json::{self, Field};
+use crate::base::json;
 use crate::config::PATTERNS_MAX;
 use crate::fleet::Fleet;
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, SINCE, UNTIL};
@@ -125,8 +125,7 @@ fn fetch_unfinished_minutes(data: &Path, report: &Report) -> Vec<(Name, LineQual
         return Vec::new();
     }
     let response = send_request(data, &[UNFINISHED_MINUTES]).ok().flatten().unwrap_or_default();
-    let value = json::parse(response.as_bytes()).ok();
-    value.and_then(|value| Vec::read(&value).ok()).unwrap_or_default()
+    json::decode(response.as_bytes()).unwrap_or_default()
 }
 
 fn requested_format(args: &Args) -> Result<Format, String> {

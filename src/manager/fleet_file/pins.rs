@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::base::json::{self, Field};
+use crate::base::json;
 use crate::base::units::Cidr;
 use crate::config::FLEET_BYTES_MAX;
 use crate::fleet::{Fleet, Placements};
@@ -25,8 +25,7 @@ pub fn assign(data: &Path, fleet: &mut Fleet) {
 /// Returns the placements with which a manager will assign new targets of `fleet`. `bytes` is the
 /// content of its [`file()`], or empty if it has none.
 pub fn foresee(bytes: &[u8], fleet: &Fleet) -> Placements {
-    let saved = json::parse(bytes).ok().and_then(|value| Placements::read(&value).ok());
-    let mut placements = saved.unwrap_or_default();
+    let mut placements: Placements = json::decode(bytes).unwrap_or_default();
     // The manager's own view counts, because a command may run in another container.
     let lans = if placements.lans.is_empty() { lans() } else { None };
     placements.locate(fleet, lans.as_deref(), &|_| None);

@@ -28,9 +28,9 @@ use crate::model::metrics::Tally;
 use crate::model::record::{Body, Record};
 use crate::model::stats::charts::{Charts, Series};
 use crate::model::{Mono, Name, NameInterner, Wall};
+use crate::sys::clock;
 use crate::sys::files::StateFile;
 use crate::sys::threads::{self, STACK_BYTES};
-use crate::sys::{clock, log};
 
 pub use super::window::Bar;
 

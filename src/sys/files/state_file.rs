@@ -57,7 +57,7 @@ impl StateFile {
     ///
     /// Fails if the file is damaged or can't be read.
     pub fn read<T: Field>(&self) -> Result<Option<T>> {
-        self.read_with(parse_json)
+        self.read_with(json::decode)
     }
 
     /// Like [`StateFile::read`], but logs an error, and returns the default if there is no value.
@@ -87,7 +87,7 @@ impl StateFile {
     /// Fails if the file can't be read or set aside. It may still hold valuable data then, so the
     /// caller shouldn't save over it.
     pub fn load<T: Field>(&self) -> Result<Option<T>> {
-        self.load_with(parse_json)
+        self.load_with(json::decode)
     }
 
     /// Like [`StateFile::load`], for a format other than JSON.
@@ -174,7 +174,7 @@ impl StateFile {
     pub fn load_with_spare<T: Field>(&self) -> Result<Option<T>> {
         let spare = read_bounded(&self.spare_path(), self.bytes_max).unwrap_or_default();
         let line = spare.split(|byte| *byte == b'\n').next().unwrap_or_default();
-        let parsed = parse_json(line);
+        let parsed = json::decode(line);
         memory::release(spare);
         parsed.map(Some).or_else(|_| self.load())
     }
@@ -226,10 +226,6 @@ impl StateFile {
         path.push(suffix);
         PathBuf::from(path)
     }
-}
-
-fn parse_json<T: Field>(bytes: &[u8]) -> Result<T, String> {
-    T::read(&json::parse(bytes).map_err(|error| error.to_string())?)
 }
 
 fn move_aside(from: &Path, to: &Path) -> Result<()> {

@@ -102,7 +102,7 @@ impl SegmentHeader {
 
     fn parse(line: &[u8]) -> Option<SegmentHeader> {
         record::verify(line).ok()?;
-        SegmentHeader::read(&json::parse(line).ok()?).ok()
+        json::decode(line).ok()
     }
 }
 

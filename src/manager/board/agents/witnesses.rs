@@ -8,7 +8,6 @@ use super::Agents;
 use super::live_agent::LiveAgent;
 use super::origin::Origin;
 use crate::manager::board::rows::{LiveRow, Rows};
-use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::site::{
