@@ -79,8 +79,7 @@ impl Replacement {
     /// Like [`Replacement::read`], but sets a damaged file aside, and also returns the address of
     /// the joined manager.
     pub fn load(dir: &Path) -> Option<(Replacement, HostPort)> {
-        let request: Replacement =
-            file(dir).load().inspect_err(|error| log::line(error)).ok()??;
+        let request: Replacement = file(dir).load_or_log()?;
         let address = saved_access(dir)?.address;
         request.is_current(dir).then_some((request, address))
     }

@@ -61,7 +61,7 @@ fn file(dir: &Path) -> StateFile {
 /// Loads the checkpoint in `dir`, and returns it with the clock that continues from it. An unusable file
 /// is logged and ignored.
 pub(super) fn load(dir: &Path) -> (Checkpoint, PathClock) {
-    let saved = file(dir).load().inspect_err(|error| log::line(error)).unwrap_or_default();
+    let saved = file(dir).load_or_log();
     let SavedLine { mut checkpoint, at, boot } = saved.unwrap_or_default();
     if at.is_none() {
         // Release 0.5 kept the route in a file of its own.

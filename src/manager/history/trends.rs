@@ -331,8 +331,7 @@ impl Counters {
     /// Loads the saved metric counters. If there are none, the counters start at zero and count
     /// only the records that are stored from now on.
     fn load(data: &Path) -> Result<Counters> {
-        let saved =
-            Counters::file(data).load().inspect_err(|error| log::line(error)).unwrap_or_default();
+        let saved = Counters::file(data).load_or_log();
         let counted = positions(data, Wall::LAST)?;
         Ok(saved.unwrap_or(Counters { counted, ..Counters::default() }))
     }

@@ -228,7 +228,7 @@ impl Inbox {
 
     /// Reads a state file. If it is unusable, the error is logged and the heartbeat starts afresh.
     fn load(&self, hash: SecretHash) -> Option<SavedState> {
-        self.file(hash).load().inspect_err(|error| log::line(error)).ok()?
+        self.file(hash).load_or_log()
     }
 
     fn file(&self, hash: SecretHash) -> StateFile {

@@ -90,6 +90,11 @@ impl StateFile {
         self.load_with(json::decode)
     }
 
+    /// Like [`StateFile::load`], but logs an error, and returns `None` then.
+    pub fn load_or_log<T: Field>(&self) -> Option<T> {
+        self.load().inspect_err(|error| log::line(error)).ok()?
+    }
+
     /// Like [`StateFile::load`], for a format other than JSON.
     pub fn load_with<T>(
         &self,
