@@ -90,8 +90,7 @@ pub fn is_in_lan(ip: IpAddr, lans: Option<&Lans>) -> bool {
         return !lans.is_some_and(|lans| lans.exclude(ip));
     }
     // Devices at home have public IPv6 addresses, but a public IPv4 subnet is that of a hoster.
-    ip.to_canonical().is_ipv6()
-        && matches!(lans, Some(Lans::Attached(lans)) if lans.iter().any(|lan| lan.contains(ip)))
+    ip.to_canonical().is_ipv6() && lans.is_some_and(|lans| lans.include(ip))
 }
 
 #[cfg(test)]

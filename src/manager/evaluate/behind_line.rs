@@ -70,6 +70,11 @@ pub enum Lans {
 }
 
 impl Lans {
+    /// Returns whether `ip` is in a network to which the agent is known to be attached.
+    pub fn include(&self, ip: IpAddr) -> bool {
+        matches!(self, Lans::Attached(lans) if lans.iter().any(|lan| lan.contains(ip)))
+    }
+
     /// Returns whether `target` is a private address that is known to be outside these networks.
     pub fn exclude(&self, target: IpAddr) -> bool {
         let target = target.to_canonical();
@@ -81,7 +86,7 @@ impl Lans {
             return false;
         }
         match self {
-            Lans::Attached(lans) => !lans.iter().any(|lan| lan.contains(target)),
+            Lans::Attached(_) => !self.include(target),
             Lans::Around(agent) => {
                 target.is_ipv4() && !Cidr::typical_subnet(*agent).contains(target)
             }
@@ -115,8 +120,7 @@ impl Candidate<'_> {
             return false;
         }
         let Some(ip) = self.literal.at(at).or(self.resolved) else { return false };
-        let is_attached =
-            matches!(lans, Some(Lans::Attached(lans)) if lans.iter().any(|lan| lan.contains(ip)));
+        let is_attached = lans.is_some_and(|lans| lans.include(ip));
         family.includes(ip.to_canonical())
             && AddressScope::classify(ip, |_| false) == AddressScope::Public
             && !is_attached

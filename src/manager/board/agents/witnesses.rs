@@ -236,8 +236,7 @@ impl Inquiry<'_> {
     /// Returns whether `ip` belongs to the manager's host, or to a LAN of its built-in agent.
     fn is_at_home(&self, ip: IpAddr) -> bool {
         let lans = self.built_in.and_then(|own| own.history.records.line.lans(Wall::ONGOING));
-        matches!(lans, Some(Lans::Attached(lans)) if lans.iter().any(|lan| lan.contains(ip)))
-            || listen::is_local_address(ip)
+        lans.is_some_and(|lans| lans.include(ip)) || listen::is_local_address(ip)
     }
 }
 
