@@ -4,6 +4,7 @@
 use std::net::IpAddr;
 
 use crate::base::secret::{split_login, split_user_info};
+use crate::base::text::http::split_authority;
 use crate::base::text::{closest_match, truncate};
 use crate::base::units::{
     Host, HostPort, encode_non_ascii, host_to_ascii, percent_encode, refuse_variable_in_host,
@@ -154,7 +155,7 @@ fn has_password_as_port(text: &str) -> bool {
     let Some((login, _)) = rest.split(' ').next().and_then(|rest| rest.split_once('@')) else {
         return false;
     };
-    let (authority, tail) = login.split_at(login.find(['/', '?', '#']).unwrap_or(login.len()));
+    let (authority, tail) = split_authority(login);
     let is_http = matches!(scheme_in(text).as_deref(), Some("http" | "https" | "ws" | "wss"));
     let is_in_value = tail.split_once('?').is_some_and(|(_, query)| query.contains('='));
     let is_harmless = tail.is_empty() || is_in_value || (is_http && tail.starts_with('/'));
@@ -301,8 +302,7 @@ pub fn parse_host_and_port(host: &str, port: &str) -> Result<(TargetAddress, Exc
 /// Parses a URL that has been split at `://`. The fragment is ignored. Credentials are ignored too,
 /// except in an HTTP URL.
 fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
-    let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-    let (authority, path) = rest.split_at(authority_end);
+    let (authority, path) = split_authority(rest);
     let (user_info, host) = authority.rsplit_once('@').unwrap_or(("", authority));
     // Reject a password that contains an unescaped `@` and, after it, a `?` or `#`. In
     // `user:p@ss#word@host`, for example, `ss` would be mistaken for the host.

@@ -10,6 +10,7 @@ use super::definition::{
 use super::template::{Part, describe_variables, has_variables, parse_parts};
 use super::{FreeText, HIDDEN, RequestPart, split_login};
 use crate::base::text::Join;
+use crate::base::text::http::split_authority;
 
 /// Minimum length of a user name that may really be an access token.
 const TOKEN_BYTES_MIN: usize = 8;
@@ -182,7 +183,7 @@ impl<'a> Url<'a> {
             return Url { scheme: "", login: "", host, rest };
         };
         let (scheme, rest) = url.split_at(at + "://".len());
-        let (authority, rest) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+        let (authority, rest) = split_authority(rest);
         let (login, host) = authority.rsplit_once('@').unwrap_or(("", authority));
         Url { scheme, login, host, rest }
     }

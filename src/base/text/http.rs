@@ -1,5 +1,10 @@
 //! The characters that are allowed in the parts of an HTTP message (RFC 9110, section 5).
 
+/// Splits a URL without its scheme into the authority and the rest, which may be empty.
+pub fn split_authority(url: &str) -> (&str, &str) {
+    url.split_at(url.find(['/', '?', '#']).unwrap_or(url.len()))
+}
+
 /// Returns whether `text` is a valid method or header name.
 pub fn is_token(text: &[u8]) -> bool {
     !text.is_empty()

@@ -11,6 +11,7 @@ use std::net::Ipv6Addr;
 use std::ops::Range;
 
 use super::truncate;
+use crate::base::text::http::split_authority;
 
 /// The text that is displayed in place of a secret.
 pub const HIDDEN: &str = "***";
@@ -309,7 +310,7 @@ fn redact_url(text: &str) -> String {
         }
         _ => ("", rest),
     };
-    let (host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    let (host, path) = split_authority(rest);
     if let Some(user) = user_of_broken_login(host).filter(|_| !scheme.is_empty()) {
         return format!("{scheme}{login}{user}:…");
     }

@@ -5,6 +5,7 @@ use std::str::FromStr;
 
 use super::HostPort;
 use super::percent::escape_stray_percents;
+use crate::base::text::http::split_authority;
 
 /// Maximum length of a URL, in bytes.
 pub const URL_LEN_MAX: usize = 2048;
@@ -32,8 +33,7 @@ impl FromStr for HttpUrl {
         if text.len() > URL_LEN_MAX {
             return Err(format!("{expected}, of at most {URL_LEN_MAX} bytes"));
         }
-        let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-        let (authority, target) = rest.split_at(end);
+        let (authority, target) = split_authority(rest);
         let printable = target.bytes().all(|b| b.is_ascii_graphic() && b != b'#');
         if authority.contains('@') {
             return Err(format!("{expected}, without a user"));
