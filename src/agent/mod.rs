@@ -88,7 +88,7 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
     cli::run(&PROGRAM, args, |args| {
         register_commands(&args);
         if args.flag("--status") {
-            if args.get("--forget").is_some() {
+            if args.flag("--forget") {
                 return Err(EarlyExit::Usage("--status and --forget: cannot be combined".into()));
             }
             let dir = files::data_dir("agent", args.get("--data"))?;

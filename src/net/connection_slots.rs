@@ -12,6 +12,7 @@ use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use crate::base::units::Cidr;
 use crate::model::Mono;
 
 /// Maximum number of IP addresses that are remembered as having authenticated. This is enough for a
@@ -144,10 +145,7 @@ impl Slots {
 /// Returns the address under which a peer is counted. For IPv6 this is the /64 prefix, because a
 /// host can choose its interface identifier freely (RFC 4291, section 2.5.1).
 fn source(peer: IpAddr) -> IpAddr {
-    match peer.to_canonical() {
-        IpAddr::V6(ip) => Ipv6Addr::from_bits(ip.to_bits() & (u128::MAX << 64)).into(),
-        v4 => v4,
-    }
+    Cidr::new(peer, 64).address()
 }
 
 #[cfg(test)]

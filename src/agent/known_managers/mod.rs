@@ -19,6 +19,7 @@ use super::spool::RunPart;
 use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::json::object_fields;
+use crate::base::text::Join;
 use crate::link::protocol::{EpochRange, Fork, Hello, IDLE_TIMEOUT_S};
 use crate::model::key::{Key, Rights};
 use crate::model::record::SEQ_MAX;
@@ -439,12 +440,11 @@ impl KnownManagers {
             [id] => return Ok(id),
             [] if self.known.is_empty() => "no such manager; none is known".to_string(),
             [] => {
-                let names: Vec<&str> =
-                    self.known.iter().map(|manager| manager.name.as_str()).collect();
+                let names = self.known.iter().map(|manager| &manager.name);
                 format!("no such manager; known: {}", names.join(", "))
             }
             _ => {
-                let ids: Vec<String> = matches.iter().map(Id::to_string).collect();
+                let ids = matches.iter();
                 format!("several managers have that name; use the id instead: {}", ids.join(", "))
             }
         };

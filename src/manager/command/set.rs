@@ -339,7 +339,7 @@ pub(super) fn describe(editor: &FleetEditor<'_>, edited: &Edited<SetOutcome>) ->
 
 /// Lists the settings of the selected entries that differ from the defaults.
 fn list_settings(fleet: &Fleet, selector: &Selector, is_json: bool) -> Result<String> {
-    let entries = fleet.list_settings(selector).map_err(Error::new)?;
+    let entries = fleet.list_settings(selector)?;
     if is_json {
         return Ok(json::document(|o| {
             o.field("changed", &false).objects("entries", &entries, write_entry);

@@ -121,9 +121,7 @@ impl Candidate<'_> {
         }
         let Some(ip) = self.literal.at(at).or(self.resolved) else { return false };
         let is_attached = lans.is_some_and(|lans| lans.include(ip));
-        family.includes(ip.to_canonical())
-            && AddressScope::classify(ip, |_| false) == AddressScope::Public
-            && !is_attached
+        family.includes(ip.to_canonical()) && AddressScope::is_public(ip) && !is_attached
     }
 
     /// Returns the index of the cut with which an outage began, if any. The outage started at
