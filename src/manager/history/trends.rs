@@ -30,7 +30,7 @@ use crate::model::stats::charts::{Charts, Series};
 use crate::model::{Mono, Name, NameInterner, Wall};
 use crate::sys::clock;
 use crate::sys::files::StateFile;
-use crate::sys::threads::{self, STACK_BYTES};
+use crate::sys::threads::{self, STACK_BYTES, lock};
 
 pub use super::window::Bar;
 
@@ -124,7 +124,7 @@ pub struct Trends {
 impl Trends {
     /// Locks and returns the current statistics. Hold the guard only briefly.
     pub fn lock_data(&self) -> MutexGuard<'_, TrendData> {
-        self.sums.lock().expect("trends lock poisoned")
+        lock(&self.sums)
     }
 
     /// Reads newly stored records and brings all timelines up to `now`. The recomputation is
@@ -153,7 +153,7 @@ impl Trends {
 
     /// Reads the next batch of records, and returns whether there may be more.
     fn read(&self, core: &Core) -> Result<bool> {
-        self.reader.lock().expect("reader lock poisoned").read(core, self)
+        lock(&self.reader).read(core, self)
     }
 
     /// Saves the daily statistics, the site timelines and the counters, and logs any failure.

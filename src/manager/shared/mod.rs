@@ -151,7 +151,7 @@ impl Shared {
     }
 
     pub fn board(&self) -> MutexGuard<'_, Board> {
-        self.board.lock().expect("board")
+        lock(&self.board)
     }
 
     pub fn me(&self) -> LocalEndpoint<'_> {
@@ -166,14 +166,14 @@ impl Shared {
     /// Notifies the embedded agent, if it is running, that a remote agent at `ip` has delivered
     /// records.
     pub fn record_delivery(&self, ip: IpAddr) {
-        if let Some(agent) = &*self.built_in.lock().expect("the built-in agent") {
+        if let Some(agent) = &*lock(&self.built_in) {
             agent.record_delivery(ip);
         }
     }
 
     /// Connects to the embedded agent, starting it if necessary.
     pub fn connect_embedded_agent(&self, name: &Name) -> Result<Channel> {
-        let mut built_in = self.built_in.lock().expect("the built-in agent");
+        let mut built_in = lock(&self.built_in);
         let wire = match &*built_in {
             Some(agent) => agent.connect()?,
             None => {
@@ -197,13 +197,13 @@ impl Shared {
     }
 
     pub fn http_address(&self) -> Option<SocketAddr> {
-        *self.http_address.lock().expect("the HTTP address")
+        *lock(&self.http_address)
     }
 
     /// Stores the listen address given with `--http`. Call this before loading a fleet, because the
     /// embedded agent needs to know whether it can receive heartbeat check-ins.
     pub fn set_http_address(&self, address: Option<SocketAddr>) {
-        *self.http_address.lock().expect("the HTTP address") = address;
+        *lock(&self.http_address) = address;
     }
 
     /// Checks whether the agent at `address` is available to this manager, and returns the menu
@@ -226,23 +226,23 @@ impl Shared {
 
     /// Returns the manager's time, which does not jump when the host's clock is stepped.
     pub fn now(&self) -> Wall {
-        self.time.lock().expect("time").now(clock::mono())
+        lock(&self.time).now(clock::mono())
     }
 
     pub fn fleet(&self) -> Arc<Fleet> {
-        Arc::clone(&self.fleet.lock().expect("fleet"))
+        Arc::clone(&lock(&self.fleet))
     }
 
     pub fn set_fleet(&self, fleet: Fleet) {
         // Keep the built-in agent's probes from using what links and alerts need.
         let peers = fleet.agents.len() + fleet.alerts.len();
         budget::ledger().set_aside(Cost::DESCRIPTOR.times(peers * DESCRIPTORS_PER_PEER));
-        *self.fleet.lock().expect("fleet") = Arc::new(fleet);
+        *lock(&self.fleet) = Arc::new(fleet);
     }
 
     /// Returns all silences, including expired ones.
     pub fn silences(&self) -> Arc<Silences> {
-        Arc::clone(&self.silences.lock().expect("silences"))
+        Arc::clone(&lock(&self.silences))
     }
 
     /// Applies a request to add or lift silences, and returns a one-line confirmation.
@@ -255,7 +255,7 @@ impl Shared {
     /// Fails without changing anything if [`Silences::apply`] fails, if the request is to silence a
     /// target until it recovers but the target is already up, or if the file cannot be written.
     pub fn mute(&self, request: &SilenceRequest, log_suffix: &str) -> Result<String> {
-        let _one_at_a_time = self.muting.lock().expect("muting");
+        let _one_at_a_time = lock(&self.muting);
         let mut silences = Silences::clone(&self.silences());
         let fleet = self.fleet();
         let now = self.now();
@@ -290,7 +290,7 @@ impl Shared {
     /// Saves and activates `silences`, and logs `notices`. The caller must hold the `muting` lock.
     fn replace_silences(&self, silences: Silences, notices: Vec<String>) -> Result<()> {
         silences.save(self.data())?;
-        *self.silences.lock().expect("silences") = Arc::new(silences);
+        *lock(&self.silences) = Arc::new(silences);
         notices.into_iter().for_each(|notice| self.notice(notice));
         Ok(())
     }
@@ -298,18 +298,18 @@ impl Shared {
     /// Updates silences to use the new names of renamed targets. Also deletes the silences of
     /// targets that were removed with `remove --with-data`.
     pub fn apply_renames(&self, catalogue: &Catalogue) {
-        let _one_at_a_time = self.muting.lock().expect("muting");
+        let _one_at_a_time = lock(&self.muting);
         let mut silences = Silences::clone(&self.silences());
         if silences.apply_renames(catalogue) {
             self.report_if_failed(silences.save(self.data()));
         }
-        *self.silences.lock().expect("silences") = Arc::new(silences);
+        *lock(&self.silences) = Arc::new(silences);
     }
 
     /// Lifts the `--until-up` silences from the targets and sites that have recovered, and updates
     /// what the silences of sites cover.
     pub fn end_silences(&self) {
-        let _one_at_a_time = self.muting.lock().expect("muting");
+        let _one_at_a_time = lock(&self.muting);
         let fleet = self.fleet();
         let now = self.now();
         let current = self.silences();
@@ -333,7 +333,7 @@ impl Shared {
 
     /// Returns the notices that were logged since the last call.
     pub fn take_notices(&self) -> Vec<String> {
-        let mut noticed = self.noticed.lock().expect("notices");
+        let mut noticed = lock(&self.noticed);
         let board = self.board();
         let events = board.events_after(std::mem::replace(&mut *noticed, board.last_event()));
         let notes = events.iter().filter(|event| event.change.is_none());
@@ -351,7 +351,7 @@ impl Shared {
     /// persists.
     pub fn report_failure(&self, text: String) {
         let now = clock::mono();
-        let mut failing = self.failing.lock().expect("failing");
+        let mut failing = lock(&self.failing);
         failing.retain(|_, last| now.since(*last) < FAILING_FOR);
         let has_capacity = failing.len() < FAILING_MAX || failing.contains_key(&text);
         let is_new = has_capacity && failing.insert(text.clone(), now).is_none();
@@ -371,20 +371,20 @@ impl Shared {
     /// Records that a write to the data directory has just failed.
     pub fn record_storage_error(&self) {
         let now = clock::mono();
-        let mut unstored = self.unstored.lock().expect("storing");
+        let mut unstored = lock(&self.unstored);
         let lasting = unstored.filter(|(_, last)| now.since(*last) < STORAGE_RECOVERY_DELAY);
         *unstored = Some((lasting.map_or(now, |(since, _)| since), now));
     }
 
     pub fn is_storing(&self) -> bool {
-        let failed = *self.unstored.lock().expect("storing");
+        let failed = *lock(&self.unstored);
         failed.is_none_or(|(_, last)| clock::mono().since(last) >= STORAGE_RECOVERY_DELAY)
     }
 
     /// Forgets the logged failures whose text starts with `prefix`, so that they are logged again
     /// if they recur.
     pub fn clear_failures(&self, prefix: &str) {
-        self.failing.lock().expect("failing").retain(|text, _| !text.starts_with(prefix));
+        lock(&self.failing).retain(|text, _| !text.starts_with(prefix));
     }
 
     /// Deletes the state files of alerts or exports (depending on `kind`) that are no longer in the
@@ -408,7 +408,7 @@ impl Shared {
     /// target, certificate and agent. Does nothing if they are unchanged. Blocks until the write
     /// has finished, and logs any error.
     pub fn save_announced(&self) {
-        let mut saved = self.events_saved.lock().expect("saving events");
+        let mut saved = lock(&self.events_saved);
         let mut board = self.board();
         let latest = board.last_sequence_numbers();
         let has_new_times = std::mem::take(&mut board.has_unsaved_times);
@@ -430,7 +430,7 @@ impl Shared {
 
     /// Returns the sequence number of the last finished outage that is on disk.
     pub fn last_saved_outage(&self) -> u64 {
-        let (_, outage) = *self.events_saved.lock().expect("saving events");
+        let (_, outage) = *lock(&self.events_saved);
         outage
     }
 }

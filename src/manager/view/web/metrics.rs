@@ -23,11 +23,12 @@ use crate::model::symptom::Grade;
 use crate::model::{Name, Wall};
 use crate::net::http::reply::Reply;
 use crate::sys::files::write_process_metrics;
+use crate::sys::threads::lock;
 
 /// Renders all metrics. The counters for each pair of target and agent are included only if
 /// `with_row_counters` is set.
 pub fn render(web: &Web, view: &View, with_row_counters: bool) -> Reply {
-    let _guard = web.copying.lock().expect("the snapshot lock is not poisoned");
+    let _guard = lock(&web.copying);
     let mut snapshot = web.full_snapshot(view);
     // Just after the manager starts, omit the target and agent states while it is still waiting for
     // the agents' first reports.
