@@ -216,6 +216,10 @@ impl Span {
         (from < until).then_some(Span { from, until })
     }
 
+    pub fn overlaps(self, other: Span) -> bool {
+        self.overlap(other).is_some()
+    }
+
     pub fn contains(&self, at: Wall) -> bool {
         self.from <= at && at < self.until
     }

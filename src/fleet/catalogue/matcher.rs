@@ -473,7 +473,7 @@ fn is_ambiguous(all: &[Assignment], nearest: &Assignment, at: Wall) -> bool {
     let recent = Span { from: at.before(OFFLINE_MAX), until: at.after(Duration::from_secs(60)) };
     let mut others = all.iter().filter(|other| other.target_index != nearest.target_index);
     let may_be_claimed = !nearest.span.contains(at) && all.iter().any(|next| at < next.span.from);
-    may_be_claimed || others.any(|other| other.span.overlap(recent).is_some())
+    may_be_claimed || others.any(|other| other.span.overlaps(recent))
 }
 
 /// Returns the first of `assignments` that ends after `at`, or the last one if they have all ended.

@@ -543,7 +543,7 @@ impl Catalogue {
     /// Iterates over the agents that a group had during `period`, possibly with repeats.
     fn members(&self, group: &Name, period: Span) -> impl Iterator<Item = &Name> + use<'_> {
         let all = eras(self.groups.get(group));
-        all.filter(move |(era, _)| era.overlap(period).is_some()).flat_map(|(_, agents)| agents)
+        all.filter(move |(era, _)| era.overlaps(period)).flat_map(|(_, agents)| agents)
     }
 }
 

@@ -146,7 +146,7 @@ impl Catalogue {
         let mut unvisited: Vec<&TargetId> = Vec::new();
         let agents = targets.iter().flat_map(|target| self.candidate_agents(target));
         for agent in agents.collect::<BTreeSet<_>>() {
-            let present = self.presence(agent).filter(|(span, _)| span.overlap(period).is_some());
+            let present = self.presence(agent).filter(|(span, _)| span.overlaps(period));
             unvisited.extend(present.flat_map(|(_, membership)| &membership.anchors));
         }
         unvisited.extend(targets.iter().flat_map(|target| parents(target, period)));
@@ -164,6 +164,6 @@ impl Catalogue {
 
 /// Iterates over the targets on which `target` directly depended during `period`.
 fn parents(target: &CatalogueTarget, period: Span) -> impl Iterator<Item = &TargetId> {
-    let eras = target.eras().filter(move |(era, _)| era.overlap(period).is_some());
+    let eras = target.eras().filter(move |(era, _)| era.overlaps(period));
     eras.flat_map(|(_, version)| &version.state.traits.depends_on)
 }

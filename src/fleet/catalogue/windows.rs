@@ -83,9 +83,8 @@ impl Catalogue {
             let mut later = &mut windows[..];
             while let Some((old, rest)) = later.split_first_mut() {
                 let successors = rest.partition_point(|new| new.listed.from < old.listed.until);
-                let correction = rest[successors..]
-                    .iter()
-                    .find(|new| new.window.span.overlap(old.window.span).is_some());
+                let correction =
+                    rest[successors..].iter().find(|new| new.window.span.overlaps(old.window.span));
                 old.corrected_at = correction.map(|new| new.listed.from);
                 later = rest;
             }

@@ -709,7 +709,7 @@ impl Board {
             change.is.since = change.is.since.min(back.since);
         }
         let mut incidents = agent.history.timeline.incidents();
-        incidents.retain(|incident| incident.overlap(change.previous_span()).is_some());
+        incidents.retain(|incident| incident.overlaps(change.previous_span()));
         if let (Some(first), Some(last)) = (incidents.first(), incidents.last()) {
             let until = last.until.min(change.is.since);
             if until.since(first.from) >= change.counted() / 2 {

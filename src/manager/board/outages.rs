@@ -73,7 +73,7 @@ impl FinishedOutages {
     pub fn has_only_start_of(&self, outage: Span) -> bool {
         self.list.last().map(FinishedOutage::span).is_some_and(|start| {
             start.length() < SIGNIFICANT
-                && outage.overlap(start).is_some()
+                && outage.overlaps(start)
                 && outage.until.since(start.until) >= SIGNIFICANT
         })
     }

@@ -177,7 +177,7 @@ impl FleetLayout {
         for entry in catalogue.targets() {
             let Some(target) = self.target_nos.get(&entry.label) else { continue };
             for (parent, span) in catalogue.dependencies(entry) {
-                let parent = self.target_index(parent).filter(|_| span.overlap(period).is_some());
+                let parent = self.target_index(parent).filter(|_| span.overlaps(period));
                 edges.extend(parent.map(|parent| (*target, parent, span)));
             }
         }

@@ -132,8 +132,7 @@ impl Steadiness {
             self.notice.prolong(outage.until);
         }
         // A site's records may arrive after its recovery. A blink counts even if it caused a loss of contact.
-        let is_announced =
-            !self.is_open && self.alert.is_some_and(|it| it.overlap(outage).is_some());
+        let is_announced = !self.is_open && self.alert.is_some_and(|it| it.overlaps(outage));
         if is_announced && (!is_blink || self.is_series) {
             return !is_blink;
         }

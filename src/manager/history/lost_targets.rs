@@ -39,7 +39,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
                 }
                 let (name, group) = target.name_and_group_at(span.from);
                 let may_name = group.is_none() || selection.spans_of(target).contains(span.from);
-                let losses = Vec::from_iter(whole.iter().filter(|it| it.overlap(span).is_some()));
+                let losses = Vec::from_iter(whole.iter().filter(|it| it.overlaps(span)));
                 all.push(LostTargets {
                     span: losses.iter().copied().fold(span, Span::hull),
                     names: Vec::from_iter(may_name.then(|| name.clone())),

@@ -377,7 +377,7 @@ pub(super) fn line_conditions(board: &Board, change: &Change, now: Wall) -> Vec<
         for &period in &history.degraded {
             let known = &mut symptoms[period.condition.symptom];
             let is_main = known.is_none_or(|known| period.condition.grade <= known.condition.grade);
-            if is_main && period.span().overlap(span).is_some() {
+            if is_main && period.span().overlaps(span) {
                 *known = Some(period);
             }
         }

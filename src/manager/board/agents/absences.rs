@@ -114,7 +114,7 @@ impl Agents {
             has_doubt: agent.history.records.doubts().any(|period| {
                 period.doubt.manager
                     && period.doubt.family == Family::Any
-                    && period.span.overlap(span).is_some()
+                    && period.span.overlaps(span)
             }),
             has_routers: agent.path().is_some_and(|path| !path.guessing),
             is_outside: agent.is_outside(),

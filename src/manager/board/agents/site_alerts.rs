@@ -192,7 +192,7 @@ impl SiteAlerts {
             }
             // The agent may be about to find that the line has yet to return from the power cut.
             // A cut that was too brief for a message would then hide the whole outage.
-            let is_logged = self.logged.is_some_and(|logged| logged.overlap(span).is_some());
+            let is_logged = self.logged.is_some_and(|logged| logged.overlaps(span));
             let is_brief = span.length() < SIGNIFICANT;
             let has_just_booted = site
                 .timeline
@@ -375,7 +375,7 @@ impl SiteAlerts {
         incidents: &[Span],
         seen: Span,
     ) -> bool {
-        let Some(whole) = incidents.iter().find(|it| it.overlap(seen).is_some()) else {
+        let Some(whole) = incidents.iter().find(|it| it.overlaps(seen)) else {
             return false;
         };
         let unseen = timeline.outages_within(Span { from: whole.from, until: seen.from });

@@ -150,7 +150,7 @@ impl SiteHistory {
         has_fault
             || self.records.doubts().any(|DoubtedPeriod { doubt, span: doubted, .. }| {
                 let is_wide = doubt.evidence.is_some() || doubt.networks > 1;
-                doubted.overlap(span).is_some() && (doubt.manager || (is_wide && !was_in_contact))
+                doubted.overlaps(span) && (doubt.manager || (is_wide && !was_in_contact))
             })
     }
 }

@@ -100,7 +100,7 @@ impl Inquiry<'_> {
             live.last_success_at < Some(self.period.recorded_at)
                 && (live.target.kind.uses_tcp() || !live.last_probe_succeeded())
         } else {
-            timeline.outages().iter().any(|outage| outage.overlap(span).is_some())
+            timeline.outages().iter().any(|outage| outage.overlaps(span))
         };
         // After a restart, a doubt may begin late, or be about targets that an earlier one has lost.
         let calm_at = self.agent.history.troubled_since(span.from).before(SIGNIFICANT);
@@ -156,7 +156,7 @@ impl Inquiry<'_> {
         let asked = Span { from, until: until.min(span.until).offset_by(1) };
 
         let timeline = &rows.timelines().measured[row];
-        let states = || timeline.periods().filter(|(period, _)| period.overlap(asked).is_some());
+        let states = || timeline.periods().filter(|(period, _)| period.overlaps(asked));
         let is_failing = span.is_ongoing()
             && live.last_seen >= Some(span.from)
             && live.last_success_at < Some(span.from)

@@ -110,8 +110,7 @@ impl Disconnection<'_> {
             return true;
         }
         public_rows.any(|RowHistory { timeline, .. }| {
-            let mut periods =
-                timeline.periods().filter(|(period, _)| period.overlap(self.span).is_some());
+            let mut periods = timeline.periods().filter(|(period, _)| period.overlaps(self.span));
             timeline.at(self.span.from).is_some_and(|state| state.responds())
                 && periods.all(|(_, state)| state.responds())
         })

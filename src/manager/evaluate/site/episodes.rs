@@ -158,7 +158,7 @@ impl SiteTimeline {
     pub fn with_poor_periods(&self, span: Span) -> Span {
         let finished = self.degraded.iter().filter(|period| !period.span().is_ongoing());
         let periods = Spans::from_iter(finished.map(|period| period.span()));
-        periods.iter().filter(|period| period.overlap(span).is_some()).fold(span, Span::hull)
+        periods.iter().filter(|period| period.overlaps(span)).fold(span, Span::hull)
     }
 }
 

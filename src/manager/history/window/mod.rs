@@ -716,7 +716,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         for (agent, deleted) in
             self.deleted.iter().filter(|(agent, _)| self.fleet.agent(agent).is_some())
         {
-            let last = deleted.iter().rfind(|span| span.overlap(self.scope.window).is_some());
+            let last = deleted.iter().rfind(|span| span.overlaps(self.scope.window));
             all.extend(
                 last.filter(|span| !span.is_ongoing()).map(|span| (agent.clone(), span.until)),
             );

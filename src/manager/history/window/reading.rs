@@ -42,7 +42,7 @@ pub fn histories(data: &Path, catalogue: &Catalogue) -> Result<Vec<(Name, Id)>> 
 pub fn has_deleted_records(data: &Path, period: Span) -> Result<bool> {
     for (agent, id, _) in replay::histories(data)? {
         let deleted = StoredHistory::open(data, &agent, id)?.deleted_period()?;
-        if deleted.is_some_and(|deleted| deleted.overlap(period).is_some()) {
+        if deleted.is_some_and(|deleted| deleted.overlaps(period)) {
             return Ok(true);
         }
     }

@@ -292,6 +292,6 @@ pub fn was_in_lan(change: &Change, sites: &[SiteReport]) -> bool {
     let Subject::Line(agent) = &change.subject else { return false };
     let Some(site) = sites.iter().find(|site| site.name == *agent) else { return false };
     let mut periods = site.degraded.clone();
-    periods.retain(|period| period.span().overlap(change.previous_span()).is_some());
+    periods.retain(|period| period.span().overlaps(change.previous_span()));
     !periods.is_empty() && periods.iter().all(|period| period.condition.place == LossPlace::Lan)
 }
