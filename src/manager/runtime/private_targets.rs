@@ -194,9 +194,8 @@ impl Core {
             };
             let Ok(probed) = probe::run(request) else { continue };
             let why = probed.sample.failure.map(|failure| failure.why);
-            let is_public = probed.sample.addr.is_some_and(|addr| {
-                AddressScope::classify(addr.ip(), |_| false) == AddressScope::Public
-            });
+            let is_public =
+                probed.sample.addr.is_some_and(|addr| AddressScope::is_public(addr.ip()));
             if is_public || Outcome::of(why, target.want) != Outcome::Answered {
                 continue;
             }

@@ -539,8 +539,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns whether the window is so short that the archive's hours blur the figures of `agent`.
     pub(super) fn is_approximate(&self, agent: &Name) -> bool {
-        let Span { from, until } = self.scope.window;
-        until.since(from) < SHORTEST_DAY && self.replays_of(agent).any(|it| it.has_hourly_figures)
+        self.scope.window.length() < SHORTEST_DAY
+            && self.replays_of(agent).any(|it| it.has_hourly_figures)
     }
 
     /// See [`SiteRecords::handovers`].

@@ -212,7 +212,7 @@ impl SavedTarget {
         if forgotten.is_empty() {
             return;
         }
-        let remembered = Spans::new(vec![Span::ALL]).without(forgotten);
+        let remembered = forgotten.complement();
         let mut days = decode_days(&self.days);
         days.retain(|day, _| remembered.covers(Day(*day).span()));
         self.days = encode_days(&days);
