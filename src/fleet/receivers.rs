@@ -172,7 +172,7 @@ impl Entry for AlertRule {
         if self.is_on_given {
             keys.always(&["on"]);
         }
-        keys.describe("the events to send; the default also includes `partly`, for a target that one site can't reach");
+        keys.describe("the events to send. Without this key, the receiver is also told when a site loses a shared target");
         keys.string_list("on", &mut self.on, EventKind::ALL.len(), "an event in quotes");
         keys.describe("the targets to alert on: names or patterns");
         keys.string_list("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
