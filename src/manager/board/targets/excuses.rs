@@ -38,12 +38,10 @@ impl Round<'_> {
         let since = outage.proven.from;
 
         let mut site_back_at = evidence.power_cut_end(target, outage.proven);
-        let mut grace_end = None;
         if outage.noticed_at.is_some() {
             site_back_at = site_back_at.max(evidence.own_cut_end(target));
-            grace_end = evidence.grace_end(target);
         }
-        let grace_end = grace_end.max(site_back_at.map(|at| at.after(delays::GRACE)));
+        let grace_end = site_back_at.map(|at| at.after(delays::GRACE));
         let mut excuses = Vec::from_iter(grace_end.map(|until| Excuse {
             rule: Rule::Grace,
             until,
