@@ -152,6 +152,19 @@ mod tests {
     }
 
     #[test]
+    fn a_window_that_is_over_accepts_a_correction_of_its_own_zone() {
+        let [entered, corrected] = ["2026-11-30", "2026-12-05"].map(|at| parse_utc(at).unwrap());
+        let keys = r#""targets": "c", "from": "2026-12-01T12:00", "to": "2026-12-01T13:00""#;
+        let catalogue = Fleet::default().catalogue.updated(&with_window("UTC", keys), entered);
+        let fleet = with_window("UTC", &format!(r#"{keys}, "zone": "<+09>-9""#));
+        let catalogue = catalogue.updated(&fleet, corrected);
+        let target = catalogue.listed(&"c".parse().unwrap()).unwrap();
+        let periods =
+            catalogue.maintenance_of(target, Span { from: entered, until: corrected }, 10);
+        assert_eq!(format_utc(periods.last().unwrap().span.from), "2026-12-01T03:00Z");
+    }
+
+    #[test]
     fn a_groups_zone_applies_if_nothing_else_is_selected() {
         let text = r#"{"zone": "<+01>-1",
             "groups": [{"name": "east", "zone": "<+09>-9"}, {"name": "home"}],

@@ -147,6 +147,8 @@ case $* in
 *127.0.0.3) echo "ping: permission denied (are you root?)" >&2 && exit 1 ;;
 -i*127.0.0.5) echo "64 bytes from 127.0.0.5: icmp_seq=1 ttl=64 time=0.5 ms" && exec /bin/sleep 600 ;;
 *127.0.0.5) printf 'From 127.0.0.1 icmp_seq=1 Redirect Host\n1 packets transmitted, 0 received' ;;
+-i*127.0.0.11) /bin/sleep 1 && echo "64 bytes from 127.0.0.11: icmp_seq=1 ttl=64 time=1 ms" ;;
+*127.0.0.11) /bin/sleep 2 && printf 'From 127.0.0.1 icmp_seq=1 Redirect Host\n1 packets transmitted, 0 received' ;;
 -n*127.0.0.6) echo "ping: Unknown option 'n'" >&2 && exit 1 ;;
 *127.0.0.6) echo "64 bytes from 127.0.0.6: icmp_seq=1 ttl=64 time=2 ms" ;;
 *127.0.0.7) echo "36 bytes from 127.0.0.1: Time to live exceeded" && exec /bin/sleep 600 ;;
@@ -164,6 +166,8 @@ esac
 
     probe(http, "ping://localhost").has(UP).has("\nprobe_duration_seconds 0.00025\n");
     probe(http, "ping://127.0.0.5").has(UP).has("\nprobe_duration_seconds 0.0005\n");
+    // A program that was slow to start gets that time again for the request after a redirect.
+    probe(http, "ping://127.0.0.11&module=quick").has(UP);
     probe(http, "ping://127.0.0.6").has(UP);
     probe(http, "ping://127.0.0.7").has(&reason("unreachable"));
     probe(http, "ping://127.0.0.2").has(&reason("timeout"));

@@ -697,7 +697,8 @@ fn a_failing_check_that_its_secret_keeps_from_an_agent_is_warned_about() {
         for (outcomes, is_warned) in [(".....", false), ("xx-.x", true), ("xx-.+", false)] {
             play.see(outcomes);
             let warnings = play.warnings();
-            assert_eq!(warnings.contains("groups (shop)"), is_warned, "{address} {outcomes}");
+            let reason = "it may contain a secret, so it is kept from the agents in groups (shop)";
+            assert_eq!(warnings.contains(reason), is_warned, "{address} {outcomes}");
         }
     }
 }

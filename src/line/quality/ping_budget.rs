@@ -198,3 +198,27 @@ impl PingBudget {
         is_limited.then_some(dropped_from)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Loses one ping at that `minute`, and returns whether a burst follows, which the router passes.
+    fn is_tested_after_loss(budget: &mut PingBudget, minute: u64) -> bool {
+        let now = Mono(0).after(Duration::from_secs(60 * minute));
+        budget.record_loss(now);
+        budget.record_answer([203, 0, 113, 1].into());
+        let Some(pings) = budget.take_burst(now) else { return false };
+        for _ in pings {
+            budget.record_burst(true, now, now);
+        }
+        true
+    }
+
+    #[test]
+    fn single_losses_cause_at_most_one_burst_an_hour() {
+        let mut budget = PingBudget::default();
+        let tested = [600, 610, 650, 660, 670].map(|at| is_tested_after_loss(&mut budget, at));
+        assert_eq!(tested, [true, false, false, true, false]);
+    }
+}

@@ -233,4 +233,11 @@ mod tests {
             "down 5m ago, but the delivery failed"
         );
     }
+
+    #[test]
+    fn an_agent_is_described_in_the_words_of_the_status() {
+        let subject = Subject::Agent("attic".parse().unwrap());
+        let told = Notified::new(Condition::Fine.since(Wall(0)), Wall(0));
+        assert_eq!(describe_told(&subject, &told, Wall(300_000)), "up 5m ago");
+    }
 }

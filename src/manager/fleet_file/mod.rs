@@ -643,6 +643,25 @@ mod tests {
     }
 
     #[test]
+    fn a_target_of_another_file_is_not_read_with_the_history_of_its_namesake() {
+        let dir = tempfile::tempdir().unwrap();
+        let (data, used) = (dir.path(), dir.path().join("fleet.json"));
+        let read_as = |path: &Path, text: &str, now| {
+            std::fs::write(path, text).unwrap();
+            let mut fleet = read_with_catalogue(data, path, now).unwrap();
+            fleet.update_catalogue(now);
+            fleet.catalogue
+        };
+        let text = r#"{"targets": ["nas home:445"]}"#;
+        save_catalogue(data, &read_as(&used, text, Wall(1_000))).unwrap();
+        save_copy(data, &used, text.as_bytes()).unwrap();
+        for (file, histories) in [("fleet.json", 1), ("other.json", 2)] {
+            let catalogue = read_as(&data.join(file), &text.replace("home", "shop"), Wall(2_000));
+            assert_eq!(catalogue.targets().count(), histories, "{file}");
+        }
+    }
+
+    #[test]
     fn a_fleet_is_checked_with_its_key_files() {
         let dir = tempfile::tempdir().unwrap();
         let dir = dir.path();

@@ -253,15 +253,11 @@ mod tests {
         assert_eq!([0, 19_999, 20_000, 100_000].map(rounds), [100, 100, 50, 10]);
     }
 
-    #[test]
-    fn a_placement_is_announced_and_saved_without_changing_the_fleet_file() {
-        let _time = time::start(1);
+    /// Starts a manager with the fleet `text`, and lets it learn that only `attic` reaches the router.
+    fn find_router(data: &Path, path: &Path, text: &str) -> Arc<Core> {
         time::set_wall_at_zero(NOW.0 as i64);
-        let dir = tempfile::tempdir().unwrap();
-        let (data, path) = (dir.path(), dir.path().join("fleet.json"));
-        std::fs::write(&path, FLEET).unwrap();
         let core = Core::assemble(ManagerOptions::of_test(data), None).unwrap();
-        core.load(&path).unwrap();
+        load(&core, path, text);
 
         let now = core.now();
         for (agent, address, is_answered) in
@@ -274,6 +270,20 @@ mod tests {
             core.board().record(&name(agent), Epoch(1), &record, |at| at, now);
         }
         core.update_placements(1);
+        core
+    }
+
+    fn load(core: &Arc<Core>, path: &Path, text: &str) {
+        std::fs::write(path, text).unwrap();
+        core.load(path).unwrap();
+    }
+
+    #[test]
+    fn a_placement_is_announced_and_saved_without_changing_the_fleet_file() {
+        let _time = time::start(1);
+        let dir = tempfile::tempdir().unwrap();
+        let (data, path) = (dir.path(), dir.path().join("fleet.json"));
+        let core = find_router(data, &path, FLEET);
         core.save_placements().unwrap();
 
         let expected = [Some("attic".to_string()), None];
@@ -282,5 +292,33 @@ mod tests {
         assert_eq!(std::fs::read_to_string(&path).unwrap(), FLEET);
         let notice = core.take_notices().pop().unwrap();
         assert!(notice.starts_with("router: probed by attic, because"), "{notice}");
+    }
+
+    #[test]
+    fn a_placement_is_kept_while_another_file_is_loaded_but_not_after_a_removal() {
+        for (file, is_kept) in [("other.json", true), ("fleet.json", false)] {
+            let _time = time::start(1);
+            let dir = tempfile::tempdir().unwrap();
+            let path = dir.path().join("fleet.json");
+            let core = find_router(dir.path(), &path, FLEET);
+            let without_router = FLEET.replace(r#""router 192.168.1.1:80","#, "");
+            load(&core, &dir.path().join(file), &without_router);
+            core.update_placements(2);
+            load(&core, &path, FLEET);
+            assert_eq!(probers(&core.fleet())[0].as_deref() == Some("attic"), is_kept, "{file}");
+        }
+    }
+
+    #[test]
+    fn a_device_stays_with_its_agent_when_an_edit_moves_it_to_a_group_without_agents() {
+        let _time = time::start(1);
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("fleet.json");
+        let text = r#"{"agents":[{"name":"attic","dials_in":true},{"name":"cottage","dials_in":true}],
+            "groups":[{"name":"shop","agents":["attic"]}],
+            "targets":[{"name":"router","address":"192.168.1.1:80","group":"shop"}]}"#;
+        let core = find_router(dir.path(), &path, text);
+        load(&core, &path, &text.replace(r#""group":"shop""#, r#""group":"florist""#));
+        assert_eq!(probers(&core.fleet()), [Some("attic".to_string())]);
     }
 }

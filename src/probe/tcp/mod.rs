@@ -467,7 +467,7 @@ mod tests {
     use crate::model::{ProbeSettings, TEXT_LEN_MAX};
     use crate::net::dial::RETRY_PAUSE;
     use std::io::{Read, Write};
-    use std::net::TcpListener;
+    use std::net::{TcpListener, TcpStream};
 
     fn target(port: u16) -> Target {
         Target::new(
@@ -534,8 +534,7 @@ mod tests {
 
     /// Answers one ClientHello like a server that has only [`CBC_SUITE`], or without `has_certificate`
     /// like one that has no cipher at all. Returns whether that suite was offered.
-    fn answer_hello(listener: &TcpListener, has_certificate: bool) -> bool {
-        let (mut stream, _) = listener.accept().unwrap();
+    fn answer_hello(mut stream: TcpStream, has_certificate: bool) -> bool {
         let mut header = [0; 5];
         stream.read_exact(&mut header).unwrap();
         let mut hello = vec![0; usize::from(u16::from_be_bytes([header[3], header[4]]))];
@@ -575,13 +574,51 @@ mod tests {
                     )
                 });
                 for is_full in offers {
-                    assert_eq!(answer_hello(&listener, has_certificate), *is_full);
+                    let (stream, _) = listener.accept().unwrap();
+                    assert_eq!(answer_hello(stream, has_certificate), *is_full);
                 }
                 probe.join().unwrap().unwrap().0
             });
             assert_eq!(sample.tries as usize, offers.len());
             assert_eq!(sample.failure.map(|failure| failure.why), why, "{has_certificate}");
         }
+    }
+
+    /// Runs `steps` against a server that sends a `greeting` and then has only [`CBC_SUITE`].
+    fn fail_at_old_server(greeting: &'static [u8], steps: Vec<Step>) -> Failure {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut target = target(listener.local_addr().unwrap().port());
+        target.script.steps = steps;
+        std::thread::spawn(move || {
+            for mut stream in listener.incoming().flatten() {
+                stream.write_all(greeting).unwrap();
+                answer_hello(stream, true);
+            }
+        });
+        let reach = AddressFilter::default();
+        let probed = probe_once(&Resolver::default(), &reach, &target, 0, clock::mono());
+        probed.unwrap().0.failure.unwrap()
+    }
+
+    #[test]
+    fn dropping_the_script_is_suggested_only_if_tls_starts_without_it() {
+        let expect = Step::Expect(Expect { start: vec![b"220".to_vec()], ..Expect::default() });
+        let tls = Step::Tls(StartTls::default());
+        for (greeting, steps, is_suggested) in [
+            (&b""[..], vec![tls.clone(), expect.clone()], true),
+            (b"220", vec![expect.clone(), tls, expect], false),
+        ] {
+            let Failure { why, text } = fail_at_old_server(greeting, steps);
+            assert_eq!(why, FailureKind::Unsupported, "{text}");
+            assert_eq!(text.ends_with("set script= tls=true"), is_suggested, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_trusted_certificate_at_an_ip_address_must_be_issued_for_it() {
+        let tls = StartTls { host: String::new(), cert: Some(CertRule::Trusted) };
+        let failure = fail_at_old_server(b"", vec![Step::Tls(tls)]);
+        assert!(failure.text.ends_with("its certificate is for another name"), "{}", failure.text);
     }
 
     #[test]

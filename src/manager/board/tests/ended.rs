@@ -190,6 +190,20 @@ fn an_edit_hides_the_outages_that_it_reveals_but_none_that_arrive_with_it() {
 }
 
 #[test]
+fn a_revealed_outage_stays_hidden_even_if_another_agent_may_still_have_a_backlog() {
+    let mut play = Play::new(&["a", "b", "c"], &["web"], MAJORITY);
+    play.at_once(0, "a", "+xxx++");
+    play.at_once(0, "b", "++++++");
+    play.settle(50);
+    play.fleet.agents.remove(1);
+    play.show(51);
+    play.settle(51);
+    play.at_once(60, "a", "++++++");
+    assert_eq!(play.ended(110), [""; 0]);
+    assert_eq!(play.board.timeline(&name("web")).unwrap().outages().len(), 1);
+}
+
+#[test]
 fn failures_in_a_backlog_are_suppressed_if_the_uplink_was_down() {
     // db, gateway, web.
     for (rows, expected) in [

@@ -106,6 +106,19 @@ fn an_exhausted_agent_causes_one_message_and_one_when_it_recovers() {
 }
 
 #[test]
+fn an_agent_that_was_refused_has_time_for_its_first_results_after_the_upgrade() {
+    let mut scene = one_agent("");
+    let refused = LinkState { is_outdated: true, since: at(100), ..LinkState::default() };
+    scene.play.board.set_link(&name("a"), refused, at(100));
+    scene.run(100..400, &[]);
+    assert_eq!(scene.told().len(), 1);
+    scene.play.link("a", 400, true);
+    scene.run(400..440, &[]);
+    scene.run(440..600, &[("a", "++")]);
+    assert_eq!(scene.told(), ["430 agent a works again after 5 min"]);
+}
+
+#[test]
 fn a_gap_shorter_than_group_wait_causes_no_message() {
     let mut scene = one_agent("");
     scene.run(100..120, &[("a", "!!")]);
