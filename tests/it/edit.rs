@@ -186,11 +186,16 @@ fn a_forgotten_agent_leaves_only_what_other_targets_need() {
                        {{"name":"web","address":"{port}","agents":["pi","local"]}}]}}"#
     );
     fs::write(site.path("fleet.json"), fleet).unwrap();
+    let mut manager = site.serve(&[]);
+    site.grows("pi", 10);
+    // The manager saves an agent's state when it connects.
+    manager.kill();
     let _manager = site.serve(&[]);
-    site.grows("pi", 5);
+    site.grows("pi", 10);
+    let state = || fs::read_to_string(site.path("manager/agents/pi.json")).unwrap();
+    until("the target's state is saved", || state().contains("till").then_some(()));
     command(&site, &["remove", "group:shop", "--with-data"]).code(0).stdout_has("agents' clocks");
-    let state = fs::read_to_string(site.path("manager/agents/pi.json")).unwrap();
-    assert!(!state.contains("till"), "{state}");
+    assert!(!state().contains("till"), "{}", state());
     let report = site.reading(&["report"]);
     assert!(!report.lines().any(|line| line.starts_with("pi ")), "{report}");
 }
