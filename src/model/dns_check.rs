@@ -4,6 +4,7 @@ use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use crate::base::keyword::words;
+use crate::base::text::is_alphanumeric_or;
 use crate::base::units::host_to_ascii;
 
 /// The maximum length of a domain name in text form, without the final dot (RFC 1035, 2.3.4).
@@ -164,8 +165,7 @@ fn normalize_name(text: &str) -> Option<String> {
 }
 
 fn is_label(label: &str) -> bool {
-    (1..=LABEL_BYTES_MAX).contains(&label.len())
-        && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_*".contains(&byte))
+    (1..=LABEL_BYTES_MAX).contains(&label.len()) && is_alphanumeric_or(label, b"-_*")
 }
 
 impl fmt::Display for DnsCheck {

@@ -5,7 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use crate::base::json::{self, Field, Value};
-use crate::base::text::{Join, display_as};
+use crate::base::text::{Join, display_as, is_alphanumeric_or};
 use crate::model::{NAME_LEN_MAX, Name, Wall};
 
 pub use crate::base::time_zone::Zone;
@@ -97,9 +97,7 @@ impl FromStr for Pattern {
 
     fn from_str(text: &str) -> Result<Pattern, String> {
         let name = text.strip_prefix(GROUP).unwrap_or(text);
-        let has_valid_chars =
-            name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-*".contains(&byte));
-        if name.is_empty() || name.len() > NAME_LEN_MAX || !has_valid_chars {
+        if name.is_empty() || name.len() > NAME_LEN_MAX || !is_alphanumeric_or(name, b"._-*") {
             return Err("expected a target's name, a pattern such as \"db*\", or \"group:NAME\""
                 .to_string());
         }

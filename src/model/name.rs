@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::NAME_LEN_MAX;
 use crate::base::json::text_fields;
-use crate::base::text::display_as;
+use crate::base::text::{display_as, is_alphanumeric_or};
 
 /// A valid name: `[A-Za-z0-9._-]{1,128}`. Cheap to clone.
 #[derive(Debug, Clone, Eq, PartialOrd, Ord)]
@@ -51,9 +51,7 @@ impl FromStr for Name {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Name, String> {
-        let has_valid_chars =
-            text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
-        if text.is_empty() || text.len() > NAME_LEN_MAX || !has_valid_chars {
+        if text.is_empty() || text.len() > NAME_LEN_MAX || !is_alphanumeric_or(text, b"._-") {
             return Err(format!(
                 "expected a name of 1 to {NAME_LEN_MAX} letters, digits, '.', '_' or '-'"
             ));

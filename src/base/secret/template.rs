@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::{HIDDEN, Secret, split_user_info};
+use crate::base::text::is_alphanumeric_or;
 use crate::base::units::percent_encode;
 
 /// The start of a variable in the spelling that also works in a path or a request body.
@@ -133,7 +134,7 @@ pub(super) fn parse_parts(text: &str) -> Option<Vec<Part<'_>>> {
 
 pub(super) fn is_variable_name(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
-        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+        && is_alphanumeric_or(name, b"_")
 }
 
 /// Expands a valid template, or a substring of one that does not split a variable reference.

@@ -15,7 +15,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use self::posix::Rule;
-use crate::base::text::display_as;
+use crate::base::text::{display_as, is_alphanumeric_or};
 use crate::base::units::Wall;
 
 pub use calendar::{Date, Month};
@@ -245,8 +245,7 @@ impl Zone {
 
 /// Returns whether `text` is a relative path that stays inside the time zone database.
 fn is_file_name(text: &str) -> bool {
-    text.starts_with(|c: char| c.is_ascii_alphabetic())
-        && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"/_-+".contains(&b))
+    text.starts_with(|c: char| c.is_ascii_alphabetic()) && is_alphanumeric_or(text, b"/_-+")
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 
 use super::{DAY_S, Era, Offset};
+use crate::base::text::is_alphanumeric_or;
 use crate::base::units::{civil_from_days, days_from_civil};
 
 /// A standard offset, and optionally a daylight saving time (DST) that recurs every year.
@@ -123,8 +124,7 @@ fn split_abbreviation(text: &str) -> Option<(&str, &str)> {
         Some(quoted) => quoted.split_once('>')?,
         None => text.split_at(text.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(text.len())),
     };
-    let is_valid =
-        name.len() >= 3 && name.bytes().all(|b| b.is_ascii_alphanumeric() || b"+-".contains(&b));
+    let is_valid = name.len() >= 3 && is_alphanumeric_or(name, b"+-");
     is_valid.then_some((name, rest))
 }
 

@@ -10,7 +10,7 @@ use std::str::FromStr;
 use super::{HOST_LEN_MAX, host_to_ascii};
 use crate::base::json::text_fields;
 use crate::base::keyword::words;
-use crate::base::text::QUOTES;
+use crate::base::text::{QUOTES, is_alphanumeric_or};
 
 /// Maximum length of an IPv6 zone ID, which names a network interface: the `eth0` in
 /// `fe80::1%eth0`.
@@ -78,8 +78,7 @@ impl Host {
         // Detect a percent sign that is encoded as `%25`, as it is in URLs (RFC 6874).
         let is_encoded = zone.starts_with("25") && zone.contains(char::is_alphabetic);
         let zone = if is_encoded { &zone[2..] } else { zone };
-        let is_valid = (1..=ZONE_LEN_MAX).contains(&zone.len())
-            && zone.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'_'));
+        let is_valid = (1..=ZONE_LEN_MAX).contains(&zone.len()) && is_alphanumeric_or(zone, b".-_");
         (is_valid && ip.is_unicast_link_local()).then(|| Host::Name(format!("{ip}%{zone}").into()))
     }
 }
@@ -181,8 +180,7 @@ pub fn refuse_variable_in_host(host: &str) -> Result<(), String> {
 
 /// Returns whether `host` is a valid ASCII host name or IPv4 address.
 pub fn is_host(host: &str) -> bool {
-    let has_valid_bytes =
-        host.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'_'));
+    let has_valid_bytes = is_alphanumeric_or(host, b".-_");
     let labels = host.strip_suffix('.').unwrap_or(host);
     if host.len() > HOST_LEN_MAX || !has_valid_bytes || labels.split('.').any(str::is_empty) {
         return false;
