@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use super::heartbeat_body::reported_failure;
 use super::prober::Prober;
+use crate::base::text::is_digits;
 use crate::base::text::redact::{Redactor, redact_message};
 use crate::config::quoted;
 use crate::model::heartbeat::{PATH_PREFIX, SecretHash};
@@ -215,8 +216,7 @@ fn parse_suffix(suffix: &str) -> Option<CheckIn> {
 
 /// Parses an exit code, which may be negative on Windows.
 fn parse_exit_code(text: &str) -> Option<CheckIn> {
-    let digits = text.strip_prefix('-').unwrap_or(text);
-    if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+    if !is_digits(text.strip_prefix('-').unwrap_or(text)) {
         return None;
     }
     match text.parse() {

@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 
 use super::{DEPTH_MAX, SyntaxError};
+use crate::base::text::is_digits;
 
 type Result<T> = std::result::Result<T, SyntaxError>;
 
@@ -243,7 +244,6 @@ impl<'a> Reader<'a> {
         let (whole, fraction) = whole.split_once('.').unwrap_or((whole, "0"));
         let whole = whole.strip_prefix('-').unwrap_or(whole);
         let exponent = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
-        let is_digits = |s: &str| !s.is_empty() && s.bytes().all(|b| b.is_ascii_digit());
         if ![whole, fraction, exponent].into_iter().all(is_digits)
             || (whole.len() > 1 && whole.starts_with('0'))
         {

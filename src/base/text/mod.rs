@@ -81,6 +81,11 @@ pub fn escape_html(text: &str) -> String {
     text.replace('"', "&quot;").replace('\'', "&#39;")
 }
 
+/// Returns whether `text` is one or more ASCII digits. Unlike `str::parse`, this rejects a sign.
+pub fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
 /// Returns whether `text` has only ASCII letters, digits and the given `symbols`. It may be empty.
 pub fn is_alphanumeric_or(text: &str, symbols: &[u8]) -> bool {
     text.bytes().all(|byte| byte.is_ascii_alphanumeric() || symbols.contains(&byte))

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 
 use super::{DAY_S, Era, Offset};
-use crate::base::text::is_alphanumeric_or;
+use crate::base::text::{is_alphanumeric_or, is_digits};
 use crate::base::units::{civil_from_days, days_from_civil};
 
 /// A standard offset, and optionally a daylight saving time (DST) that recurs every year.
@@ -159,6 +159,5 @@ fn parse_transition(text: &str) -> Option<Transition> {
 
 /// Parses an unsigned decimal number that lies within `range`.
 pub fn number<T: FromStr + PartialOrd>(digits: &str, range: RangeInclusive<T>) -> Option<T> {
-    let is_number = digits.bytes().all(|b| b.is_ascii_digit());
-    digits.parse().ok().filter(|number| is_number && range.contains(number))
+    digits.parse().ok().filter(|number| is_digits(digits) && range.contains(number))
 }

@@ -10,7 +10,7 @@ use std::str::FromStr;
 use super::{HOST_LEN_MAX, host_to_ascii};
 use crate::base::json::text_fields;
 use crate::base::keyword::words;
-use crate::base::text::{QUOTES, is_alphanumeric_or};
+use crate::base::text::{QUOTES, is_alphanumeric_or, is_digits};
 
 /// Maximum length of an IPv6 zone ID, which names a network interface: the `eth0` in
 /// `fe80::1%eth0`.
@@ -147,7 +147,7 @@ impl FromStr for HostPort {
         let text = text.trim_matches(QUOTES);
         refuse_variable_in_host(text)?;
         let (host, port) = text.rsplit_once(':').ok_or(ADDRESS_EXPECTED)?;
-        if port.is_empty() || !port.bytes().all(|b| b.is_ascii_digit()) {
+        if !is_digits(port) {
             return Err(ADDRESS_EXPECTED.into());
         }
         let port = match port.parse() {
@@ -186,7 +186,7 @@ pub fn is_host(host: &str) -> bool {
         return false;
     }
     let last_label = labels.rsplit('.').next().unwrap_or(labels);
-    let looks_numeric = last_label.bytes().all(|b| b.is_ascii_digit());
+    let looks_numeric = is_digits(last_label);
     !looks_numeric || host.parse::<Ipv4Addr>().is_ok()
 }
 

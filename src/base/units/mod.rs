@@ -15,7 +15,7 @@ mod url_reference;
 use std::time::Duration;
 
 use crate::base::json::{Field, Value};
-use crate::base::text::Join;
+use crate::base::text::{Join, is_digits};
 
 pub(crate) use address::refuse_variable_in_host;
 pub use address::{Family, HostPort};
@@ -185,7 +185,7 @@ pub(crate) fn parse_seconds(text: &str) -> Option<Duration> {
     let number = number.strip_prefix('+').unwrap_or(number);
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     let digits = [whole, fraction].concat();
-    if digits.is_empty() || digits.bytes().any(|b| !b.is_ascii_digit()) {
+    if !is_digits(&digits) {
         return None;
     }
     // Convert to microseconds by shifting the decimal point: keep the first `digit_count` digits,
