@@ -19,7 +19,6 @@ use crate::model::{CheckKind, Mono, Sample, TEXT_LEN_MAX, Target, micros};
 use crate::net::resolve::Resolver;
 use crate::sys::clock;
 use allowance::Allowance;
-use tcp::OpenConnection;
 
 /// Everything that a check of any kind needs for one probe.
 #[derive(Clone, Copy)]
@@ -82,12 +81,10 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
 
 /// Probes the target at its current addresses. Returns the result and the probe's last connection,
 /// if any, which is still open.
-pub(crate) fn probe_once(
-    request: ProbeRequest<'_>,
-) -> Result<(Sample, Option<OpenConnection>), String> {
+pub(crate) fn probe_once(request: ProbeRequest<'_>) -> tcp::Probed {
     let ProbeRequest { resolver, reach, target, retries, due, .. } = request;
     match &target.kind {
-        CheckKind::Tcp => tcp::probe_once(resolver, reach, target, retries, due),
+        CheckKind::Tcp => tcp::probe_once(resolver, reach, target, retries, due, None),
         CheckKind::Http(check) => {
             let (outcome, connection) = http::probe_once(request, check)?;
             Ok((outcome.sample, connection))

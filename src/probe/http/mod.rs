@@ -64,7 +64,8 @@ pub fn probe_once(
     }
 
     let deadline = clock::mono().after(target.timeout);
-    let (mut sample, mut connection) = tcp::probe_once(resolver, reach, target, retries, due)?;
+    let (mut sample, mut connection) =
+        tcp::probe_once(resolver, reach, target, retries, due, None)?;
     let mut note = None;
     if sample.ok() {
         let connected_us = sample.us;
@@ -216,8 +217,7 @@ impl Chain<'_> {
         let hop_reach =
             if self.navigation.has_left_website() { &reach.public_only() } else { reach };
         let stakes = Some(self.navigation.stakes());
-        let (hop_sample, next) =
-            tcp::probe_with_stakes(resolver, hop_reach, &hop, retries, now, stakes)?;
+        let (hop_sample, next) = tcp::probe_once(resolver, hop_reach, &hop, retries, now, stakes)?;
         sample.us += hop_sample.us;
         sample.phases.tls = sample.phases.tls.or(hop_sample.phases.tls);
         *connection = next;

@@ -40,7 +40,7 @@ use open_connection::close_unused;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A probe's result and its open connection, or the resource that this host lacked.
-type Probed = Result<(Sample, Option<OpenConnection>), String>;
+pub type Probed = Result<(Sample, Option<OpenConnection>), String>;
 
 /// A callback that probes the target's current addresses. Its argument is the time at which the
 /// probe was due.
@@ -87,9 +87,9 @@ pub fn probe_tcp(
     target: &Target,
     retries: u32,
     due: Mono,
-) -> Result<(Sample, Option<OpenConnection>), String> {
+) -> Probed {
     repeat_if_moved(resolver, target, due, &mut |due| {
-        probe_once(resolver, reach, target, retries, due)
+        probe_once(resolver, reach, target, retries, due, None)
     })
 }
 
@@ -143,19 +143,10 @@ fn repeat_after(
 ///
 /// If the server rejects the ciphers that this client implements, a second connection offers all
 /// ciphers. This distinguishes a server that works for other clients from one that is broken.
+///
+/// If `target` only stands for a server to which a check was redirected, `stakes` are those of that
+/// check.
 pub(crate) fn probe_once(
-    resolver: &Resolver,
-    reach: &AddressFilter,
-    target: &Target,
-    retries: u32,
-    due: Mono,
-) -> Result<(Sample, Option<OpenConnection>), String> {
-    probe_with_stakes(resolver, reach, target, retries, due, None)
-}
-
-/// Like [`probe_once`]. If `target` only stands for a server to which a check was redirected, `stakes`
-/// are those of that check.
-pub(super) fn probe_with_stakes(
     resolver: &Resolver,
     reach: &AddressFilter,
     target: &Target,
@@ -571,6 +562,7 @@ mod tests {
                         &target,
                         0,
                         clock::mono(),
+                        None,
                     )
                 });
                 for is_full in offers {
@@ -596,7 +588,7 @@ mod tests {
             }
         });
         let reach = AddressFilter::default();
-        let probed = probe_once(&Resolver::default(), &reach, &target, 0, clock::mono());
+        let probed = probe_once(&Resolver::default(), &reach, &target, 0, clock::mono(), None);
         probed.unwrap().0.failure.unwrap()
     }
 
