@@ -87,10 +87,11 @@ fn ask_address(
     let problem = if response.reply.is_truncated && check.is_named {
         match transport::ask_over_tcp(addr, query, deadline) {
             Ok((reply, message)) => find_problem(check, query, reply, &message),
-            Err(error) if is_exhaustion(&error) => return Err(describe(&error)),
-            Err(error) => {
-                Some(format!("the reply was truncated, and TCP failed: {}", describe(&error)))
-            }
+            Err(error) if is_exhaustion(&error) => return Err(tidy_os_message(&error)),
+            Err(error) => Some(format!(
+                "the reply was truncated, and TCP failed: {}",
+                tidy_os_message(&error)
+            )),
         }
     } else {
         find_problem(check, query, response.reply, &response.message)
@@ -148,7 +149,7 @@ fn udp_failure(target: &Target, addr: SocketAddr, error: &io::Error) -> Result<F
         return Ok(Failure { why: FailureKind::Unreachable, text });
     }
     if is_exhaustion(error) {
-        return Err(describe(error));
+        return Err(tidy_os_message(error));
     }
     Ok(match failure_kind_of(error) {
         FailureKind::Timeout => datagram::timed_out(target),
@@ -156,12 +157,8 @@ fn udp_failure(target: &Target, addr: SocketAddr, error: &io::Error) -> Result<F
         FailureKind::Refused | FailureKind::Reset => {
             Failure { why: FailureKind::Refused, text: "nothing listens on this UDP port".into() }
         }
-        why => Failure { why, text: describe(error) },
+        why => Failure { why, text: tidy_os_message(error) },
     })
-}
-
-fn describe(error: &io::Error) -> String {
-    tidy_os_message(&error)
 }
 
 /// Describes what is wrong with the reply in `message`, or returns `None` if it is the expected
