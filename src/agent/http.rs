@@ -178,7 +178,7 @@ fn target(module: &ProbeModule, address: TargetAddress, timeout: Duration) -> Ta
 fn format_metrics(sample: &Sample, target: &Target, connection: Option<&OpenConnection>) -> String {
     let mut out = Exposition::default();
     let addr = sample.addr.as_deref().copied().or(target.address.literal());
-    let failure_kind = sample.failure.as_ref().map(|failure| failure.why);
+    let failure_kind = sample.failure_kind();
     let dns = sample.phases.dns.map_or(0.0, seconds);
     let is_mismatch = failure_kind == Some(FailureKind::Mismatch);
     let ip_version = addr.map_or(0.0, |addr| if addr.is_ipv4() { 4.0 } else { 6.0 });

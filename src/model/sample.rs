@@ -177,9 +177,14 @@ impl Sample {
         self.phases.connect.is_some()
     }
 
+    /// Returns why the probe failed, or `None` if it succeeded.
+    pub(crate) fn failure_kind(&self) -> Option<FailureKind> {
+        self.failure.as_ref().map(|failure| failure.why)
+    }
+
     /// Returns whether the probe failed on the agent's side, leaving the target's state unknown.
     pub(crate) fn is_unknown(&self) -> bool {
-        self.failure.as_ref().is_some_and(|failure| failure.why.is_agent_side())
+        self.failure_kind().is_some_and(FailureKind::is_agent_side)
     }
 
     /// Returns whether the target is a heartbeat that has not received its first check-in yet.
@@ -203,21 +208,18 @@ impl Sample {
     /// lookup. The return value is therefore meaningless for a target that is given as an IP
     /// address, which needs no lookup.
     pub(crate) fn is_unresolved(&self) -> bool {
-        let is_local =
-            self.failure.as_ref().is_some_and(|failure| failure.why == FailureKind::Local);
-        is_local && self.phases.dns.is_none()
+        self.failure_kind() == Some(FailureKind::Local) && self.phases.dns.is_none()
     }
 
     /// Returns whether the remote host responded at all, even if only to refuse the connection.
     pub(crate) fn has_response(&self) -> bool {
-        self.has_connected()
-            || self.failure.as_ref().is_none_or(|failure| failure.why.is_response())
+        self.has_connected() || self.failure_kind().is_none_or(FailureKind::is_response)
     }
 
     /// Returns whether the probe tried to connect and got no response, not even a refusal.
     pub(crate) fn is_unresponsive(&self) -> bool {
-        let why = self.failure.as_ref().map(|failure| failure.why);
-        let is_silent = matches!(why, Some(FailureKind::Timeout | FailureKind::Unreachable));
+        let is_silent =
+            matches!(self.failure_kind(), Some(FailureKind::Timeout | FailureKind::Unreachable));
         is_silent && !self.has_connected() && self.tries > 0
     }
 

@@ -286,9 +286,10 @@ fn observe(job: &Job, sample: &Sample, started: Mono) -> Observation {
     };
     let addr = sample.addr.as_deref().copied().or_else(|| target.address.literal());
     let port = target.address.port;
-    let is_refusal = sample.failure.as_ref().is_some_and(|failure| {
-        matches!(failure.why, FailureKind::Refused | FailureKind::Reset | FailureKind::Closed)
-    });
+    let is_refusal = matches!(
+        sample.failure_kind(),
+        Some(FailureKind::Refused | FailureKind::Reset | FailureKind::Closed)
+    );
     let is_wrong_page = is_web_port(port) && !sample.ok();
     let is_ping = matches!(target.kind, CheckKind::Ping);
     Observation {
@@ -353,12 +354,10 @@ pub(super) fn record_connect_outcome(
     sample: &mut Sample,
     now: Mono,
 ) {
-    let outcome = match &sample.failure {
-        Some(failure) if !sample.has_connected() => match failure.why {
-            FailureKind::Refused => ConnectOutcome::Refused,
-            _ => ConnectOutcome::Failed,
-        },
-        _ => ConnectOutcome::Accepted,
+    let outcome = match sample.failure_kind().filter(|_| !sample.has_connected()) {
+        None => ConnectOutcome::Accepted,
+        Some(FailureKind::Refused) => ConnectOutcome::Refused,
+        Some(_) => ConnectOutcome::Failed,
     };
     let reveals_limit = pool.schedule.record_connect(job, outcome, sample.tries, now);
     if !reveals_limit {

@@ -25,7 +25,7 @@ impl Outcome {
         use FailureKind::{
             Closed, Dns, Local, Mismatch, Refused, Reset, Timeout, Unreachable, Unsupported,
         };
-        match sample.failure.as_ref().map(|failure| failure.why) {
+        match sample.failure_kind() {
             None => Outcome::Success,
             Some(Timeout | Unreachable | Refused | Reset | Closed) => Outcome::NoAnswer,
             Some(Mismatch | Dns | Local | Unsupported) => Outcome::OtherFailure,

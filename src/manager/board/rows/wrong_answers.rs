@@ -41,7 +41,7 @@ struct Window {
 impl Window {
     /// Adds a result, and returns whether it counts as a wrong answer.
     fn push(&mut self, sample: Option<&Sample>) -> bool {
-        let why = sample.and_then(|sample| Some(sample.failure.as_ref()?.why));
+        let why = sample.and_then(Sample::failure_kind);
         let is_mismatch = why == Some(FailureKind::Mismatch);
         let is_broken = why.is_some() && !is_mismatch && sample.is_some_and(Sample::has_connected);
         let is_lossy = sample.is_some_and(|it| it.is_syn_retransmitted() || it.is_unresponsive());
