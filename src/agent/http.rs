@@ -177,11 +177,11 @@ fn target(module: &ProbeModule, address: TargetAddress, timeout: Duration) -> Ta
 /// Formats a probe's result as Prometheus metrics, using the same names as `blackbox_exporter`.
 fn format_metrics(sample: &Sample, target: &Target, connection: Option<&OpenConnection>) -> String {
     let mut out = Exposition::default();
-    let addr = sample.addr.as_deref().copied().or(target.address.literal());
     let failure_kind = sample.failure_kind();
     let dns = sample.phases.dns.map_or(0.0, seconds);
     let is_mismatch = failure_kind == Some(FailureKind::Mismatch);
-    let ip_version = addr.map_or(0.0, |addr| if addr.is_ipv4() { 4.0 } else { 6.0 });
+    let ip_version =
+        sample.probed_ip(target).map_or(0.0, |ip| if ip.is_ipv4() { 4.0 } else { 6.0 });
     let mismatch_help =
         "probe_failed_due_to_regex gauge Whether the response did not match the script.";
     for (description, value) in [

@@ -1,8 +1,8 @@
 //! The result of one probe.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
-use super::{FailureDetail, Name, TEXT_LEN_MAX, Tls, Wall};
+use super::{FailureDetail, Name, TEXT_LEN_MAX, Target, Tls, Wall};
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
 
@@ -175,6 +175,11 @@ impl Sample {
     /// Returns whether the probe established a TCP connection.
     pub(crate) fn has_connected(&self) -> bool {
         self.phases.connect.is_some()
+    }
+
+    /// Returns the address that was probed. The sample holds it only if `target` has a host name.
+    pub(crate) fn probed_ip(&self, target: &Target) -> Option<IpAddr> {
+        self.addr.as_deref().copied().or_else(|| target.address.literal()).map(|addr| addr.ip())
     }
 
     /// Returns why the probe failed, or `None` if it succeeded.

@@ -36,10 +36,9 @@ impl Prober {
     /// Records what qualifies a successful result. This is never inlined, to keep the probes' stacks small.
     #[inline(never)]
     pub(super) fn record_note(&self, job: &Job, sample: &Sample, caveat: Option<&str>) {
-        let resolved = sample.addr.as_deref().copied();
-        let is_own_address = match resolved.or(job.target.address.literal()).map(|addr| addr.ip()) {
+        let is_own_address = match sample.probed_ip(&job.target) {
             // A loopback address means another host for each agent.
-            Some(ip) if ip.to_canonical().is_loopback() => resolved.is_some() && ip == OWN_NAME,
+            Some(ip) if ip.to_canonical().is_loopback() => sample.addr.is_some() && ip == OWN_NAME,
             Some(ip) => lock(&self.own_addresses).look_up(ip, job.started),
             None => false,
         };

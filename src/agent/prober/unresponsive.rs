@@ -137,8 +137,9 @@ impl Prober {
     fn mark_doubted(&self, target: &Target, sample: &mut Sample, family: Family) {
         if family == Family::Any {
             // A certificate from a public address may be that of a portal.
-            let addr = sample.addr.as_deref().copied().or_else(|| target.address.literal());
-            sample.tls.take_if(|_| addr.is_some_and(|addr| AddressScope::is_public(addr.ip())));
+            if sample.probed_ip(target).is_some_and(AddressScope::is_public) {
+                sample.tls = None;
+            }
         } else if sample.addr.as_ref().is_some_and(|addr| family.includes(addr.ip())) {
             // The failure in the working family is the one that shows whether the target is down.
             let other = self.address_in_other_family(target, sample);
@@ -284,7 +285,6 @@ fn observe(job: &Job, sample: &Sample, started: Mono) -> Observation {
     } else {
         Response::Inconclusive
     };
-    let addr = sample.addr.as_deref().copied().or_else(|| target.address.literal());
     let port = target.address.port;
     let is_refusal = matches!(
         sample.failure_kind(),
@@ -294,7 +294,7 @@ fn observe(job: &Job, sample: &Sample, started: Mono) -> Observation {
     let is_ping = matches!(target.kind, CheckKind::Ping);
     Observation {
         target: job.slot,
-        ip: addr.map(|addr| addr.ip()),
+        ip: sample.probed_ip(target),
         port,
         host: host_no(&target.address.host),
         is_datagram: !target.kind.uses_tcp(),
