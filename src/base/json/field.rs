@@ -63,6 +63,11 @@ impl Value<'_> {
         read_field(self.get(key), key)
     }
 
+    /// Like [`Value::field`], but returns the default value if the field is missing or `null`.
+    pub fn field_or_default<T: Field + Default>(&self, key: &str) -> Result<T, String> {
+        self.field(key).map(Option::unwrap_or_default)
+    }
+
     fn expected<T>(&self, found: Option<T>, expected: &str) -> Result<T, String> {
         found.ok_or_else(|| format!("expected {expected}, found {}", self.brief()))
     }

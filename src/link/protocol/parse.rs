@@ -42,7 +42,7 @@ impl Message {
     /// Returns the check-ins in the line of a manager's keepalive.
     pub fn parse_check_ins(line: &[u8]) -> Result<Vec<KnownCheckIn>, String> {
         let value = json::parse(line).map_err(|error| format!("not JSON: {error}"))?;
-        Ok(value.field::<Option<_>>("check_ins")?.unwrap_or_default())
+        value.field_or_default("check_ins")
     }
 }
 

@@ -98,7 +98,7 @@ impl Field for Notification {
             at: value.field("at")?,
             alert: value.field("alert")?,
             manager: value.field("manager")?,
-            test: value.field::<Option<bool>>("test")?.unwrap_or_default(),
+            test: value.field_or_default("test")?,
             events,
             listed_max: None,
             saved_subject: None,
@@ -147,7 +147,7 @@ impl Field for AlertEvent {
     fn read(value: &Value<'_>) -> Result<AlertEvent, String> {
         let since: Wall = value.field("since")?;
         let lasted_ms: Option<u64> = value.field("lasted_ms")?;
-        let uncounted_ms = value.field::<Option<u64>>("uncounted_ms")?.unwrap_or_default();
+        let uncounted_ms = value.field_or_default("uncounted_ms")?;
         let elapsed_ms = lasted_ms.unwrap_or_default().saturating_add(uncounted_ms);
         let began = since.before(Duration::from_millis(elapsed_ms));
         let subject = match value.field("kind")? {
@@ -179,7 +179,7 @@ impl Field for AlertEvent {
             cause: value.field("cause").unwrap_or_default(),
             remark: None,
             symptoms: value.field("symptoms").unwrap_or_default(),
-            is_reminder: value.field::<Option<bool>>("reminder")?.unwrap_or_default(),
+            is_reminder: value.field_or_default("reminder")?,
             url: value.field("url")?,
             labels: value.field("labels")?,
         })

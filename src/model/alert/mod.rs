@@ -444,7 +444,7 @@ impl Field for Change {
             subject: value.field("subject")?,
             was: value.field("was")?,
             is: value.field("is")?,
-            uncounted_ms: value.field::<Option<u64>>("uncounted_ms")?.unwrap_or_default(),
+            uncounted_ms: value.field_or_default("uncounted_ms")?,
         };
         for timed in [&mut change.was, &mut change.is] {
             timed.condition = timed.condition.for_subject(&change.subject);

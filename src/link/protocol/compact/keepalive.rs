@@ -40,7 +40,7 @@ pub(super) fn restore(short: &Value<'_>, previous: &Status) -> Result<String, St
         status.line.as_mut().and_then(|line| Arc::make_mut(line).quality.as_mut())
     {
         read_quality_row(&short.field::<Vec<u64>>("quality")?, quality)?;
-        quality.unconfirmed = short.field::<Option<bool>>("unconfirmed")?.unwrap_or(false);
+        quality.unconfirmed = short.field_or_default("unconfirmed")?;
     }
     Ok(Message::Beat { at: short.field("at")?, status: Some(Box::new(status)) }.line())
 }
