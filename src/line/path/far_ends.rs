@@ -549,7 +549,7 @@ impl FarEnds {
     fn public_managers(&self, family: Family) -> impl Iterator<Item = &Manager> {
         self.managers.iter().filter(move |manager| {
             let ip = manager.end.ip;
-            family.includes(ip) && AddressScope::classify(ip, |_| false) == AddressScope::Public
+            family.includes(ip) && AddressScope::is_public(ip)
         })
     }
 

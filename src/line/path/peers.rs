@@ -206,7 +206,7 @@ impl Peers {
     pub fn choose_stand_ins(&mut self) {
         // Leave the agents themselves out of the addresses.
         self.counts_agents = false;
-        let has_public = self.addresses().any(|address| address.scope == AddressScope::Public);
+        let has_public = self.addresses().any(|address| address.is_public());
         self.counts_agents = !has_public && self.are_all_probed();
     }
 
@@ -214,8 +214,7 @@ impl Peers {
     pub fn addresses(&self) -> impl Iterator<Item = Address> {
         let targets = self.targets.iter().flatten().filter_map(|target| target.address);
         let contacts = self.contacts.iter().filter(|contact| {
-            contact.is_manager
-                || (self.counts_agents && contact.address.scope == AddressScope::Public)
+            contact.is_manager || (self.counts_agents && contact.address.is_public())
         });
         targets.chain(contacts.map(|contact| contact.address))
     }
@@ -233,7 +232,7 @@ impl Peers {
     /// all stop responding.
     pub fn can_infer_outage(&self) -> bool {
         let private = self.addresses().filter(|address| address.scope == AddressScope::Private);
-        self.addresses().any(|address| address.scope == AddressScope::Public)
+        self.addresses().any(|address| address.is_public())
             || count_distinct(private.map(|address| address.ip)) >= WIDESPREAD_MIN
     }
 

@@ -706,5 +706,5 @@ impl ReferencePoints {
 /// Returns whether `router` has a public or carrier-NAT (RFC 6598) address.
 fn is_provider_address(router: IpAddr) -> bool {
     let is_shared = matches!(router, IpAddr::V4(v4) if matches!(v4.octets(), [100, 64..=127, ..]));
-    is_shared || AddressScope::classify(router, |_| false) == AddressScope::Public
+    is_shared || AddressScope::is_public(router)
 }

@@ -51,8 +51,8 @@ impl<'a> Dialer<'a> {
                 Ok(Connection::new(stream))
             }
             Err(failure) => {
-                let scope = dialled.addr.map(|addr| AddressScope::classify(addr.ip(), |_| false));
-                let needs_internet = scope.is_none_or(|scope| scope == AddressScope::Public);
+                let needs_internet =
+                    dialled.addr.is_none_or(|addr| AddressScope::is_public(addr.ip()));
                 self.latest.set(needs_internet.then_some(Dialled::NoInternet));
                 Err(failure.text)
             }
