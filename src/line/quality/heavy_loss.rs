@@ -11,13 +11,12 @@ use std::time::Duration;
 
 use super::count::Count;
 use super::hosts::Hosts;
-use super::samples::{HOSTS, Sample, Source, count_loss, last_loss, of_point, sent_from};
+use super::samples::{HOSTS, MINUTE, Sample, Source, count_loss, last_loss, of_point, sent_from};
 use super::sighting::{Origin, RouterShare, Sighting, locate, spares_a_host};
 use super::window::Window;
 use crate::model::Mono;
 use crate::model::line::LossPlace;
 
-const MINUTE: Duration = Duration::from_secs(60);
 /// How long the loss must be low for the line to recover.
 pub(super) const RECOVERY: Duration = Duration::from_secs(300);
 /// The time spans in which loss is sought. The short ones find a high loss quickly, and the longest is

@@ -3,14 +3,13 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::samples::{GATEWAY, HOSTS};
+use super::samples::{GATEWAY, HOSTS, MINUTE};
 use super::window::{GAP_MAX, OUTAGE_RUN_MIN};
 use crate::base::units::AddressScope;
 use crate::model::line::LineLatency;
 use crate::model::{INITIAL_RTO_US, Mono, network_of};
 use crate::probe::hop::{HopPing, HopReply, Purpose};
 
-const MINUTE: Duration = Duration::from_secs(60);
 /// A host that has not responded for this long may be replaced.
 const REPLACEABLE_AFTER: Duration = Duration::from_secs(300);
 /// If the followed target of a host is not probed for this long, another one takes its place.

@@ -7,13 +7,12 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::hosts::Hosts;
-use super::samples::{GATEWAY, ROUTER, Sample, SampleLog, median, median_us, of_point};
+use super::samples::{GATEWAY, MINUTE, ROUTER, Sample, SampleLog, median, median_us, of_point};
 use super::sighting::{Origin, RouterShare, Sighting, locate};
 use super::usual::UsualLatency;
 use crate::model::Mono;
 use crate::model::symptom::{SymptomSettings, slow_above_us};
 
-const MINUTE: Duration = Duration::from_secs(60);
 const SLOW_MINUTES_MIN: usize = 5;
 const COUNTED_FOR: Duration = Duration::from_secs(600);
 /// A first usual value takes this many round trips, which span this long, within [`COUNTED_FOR`].

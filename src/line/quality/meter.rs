@@ -11,7 +11,7 @@ use super::heavy_loss::RECOVERY;
 use super::hosts::{Hosts, PROBE_SPACING};
 use super::ping_budget::PingBudget;
 use super::sampler::{FAST_PACE, Sampler};
-use super::samples::{Fate, GATEWAY, HOSTS, ROUTER, SETTLED_AFTER, Sample, Source};
+use super::samples::{Fate, GATEWAY, HOSTS, MINUTE, ROUTER, SETTLED_AFTER, Sample, Source};
 use super::symptoms::{Degradation, Episode, SymptomWatch};
 use super::unanswered::Unanswered;
 use super::usual::UsualLatency;
@@ -22,7 +22,6 @@ use crate::model::symptom::{BySymptom, Symptom};
 use crate::model::{INITIAL_RTO_US, Mono, micros, millis};
 use crate::probe::hop::{HopPing, HopReply, Purpose};
 
-const MINUTE: Duration = Duration::from_secs(60);
 /// The period of the first record is short, so that a new site soon has figures.
 const FIRST_PERIOD: Duration = Duration::from_secs(15);
 /// The longest period of a line without loss. Each record costs an fsync and two packets, which is

@@ -11,6 +11,7 @@ use crate::model::{Mono, micros};
 pub(super) const ROUTER: usize = 0;
 pub(super) const HOSTS: Range<usize> = ROUTER + 1..GATEWAY;
 pub(super) const GATEWAY: usize = 5;
+pub(super) const MINUTE: Duration = Duration::from_secs(60);
 /// Newer samples are ignored, because their replies are known before their losses.
 pub(super) const SETTLED_AFTER: Duration = Duration::from_secs(6);
 /// For how long a stray loss makes the line a suspect for the failure of a target.

@@ -13,7 +13,7 @@ use super::latency::LatencyWatch;
 use super::mild_loss;
 use super::ping_budget::PingBudget;
 use super::samples::{
-    Fate, GATEWAY, HOSTS, KEPT_FOR, SETTLED_AFTER, Sample, SampleLog, count_loss, of_point,
+    Fate, GATEWAY, HOSTS, KEPT_FOR, MINUTE, SETTLED_AFTER, Sample, SampleLog, count_loss, of_point,
     sent_from,
 };
 use super::sighting::{Origin, Sighting};
@@ -25,7 +25,6 @@ use crate::model::symptom::{
 };
 use crate::model::{Mono, millis};
 
-const MINUTE: Duration = Duration::from_secs(60);
 /// How long sampling lasts after a lost or late reply.
 const SAMPLED_FOR: Duration = Duration::from_secs(300);
 /// Heavy loss has stopped once it has not been seen for this long.
