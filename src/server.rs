@@ -16,7 +16,7 @@ use crate::model::{micros, script};
 use crate::net::listen;
 use crate::net::stream::TimedStream;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
-use crate::sys::threads::{self, Pool, STACK_BYTES, Thread};
+use crate::sys::threads::{self, Pool, SMALL_STACK_BYTES, STACK_BYTES, Thread};
 use crate::sys::{clock, log};
 
 /// Maximum number of concurrent connections. Further ones wait in the kernel's accept queue.
@@ -24,8 +24,6 @@ const CONNECTIONS_MAX: usize = 1024;
 /// The idle timeout of a connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 const READ_LEN: usize = 4096;
-/// Stack size of a listener thread. It is small because a port range may need a thousand threads.
-const LISTENER_STACK_BYTES: usize = 64 * 1024;
 
 pub(crate) const PROGRAM: Program = Program {
     name: "tcpmon-server",
@@ -112,7 +110,8 @@ fn accept(
             let stopped = stopped.clone();
             let pool = pool.clone();
             let behaviour = behaviour.clone();
-            threads.push(threads::start("listener", LISTENER_STACK_BYTES, move || {
+            // A port range may need a thousand of these threads.
+            threads.push(threads::start("listener", SMALL_STACK_BYTES, move || {
                 listen::serve_until(&stopped, &listener, &pool, move |stream, peer| {
                     serve(stream, peer, &behaviour)
                 })

@@ -17,6 +17,9 @@ const IDLE_MAX: Duration = Duration::from_secs(10);
 /// Only the pages that are touched use memory. The system resolver keeps its buffers on the stack,
 /// and parsing maximally nested JSON needs over 64 KiB in a debug build.
 pub const STACK_BYTES: usize = 256 * 1024;
+/// The stack size for threads that may be numerous or have little to do. It is enough for a probe.
+/// A smaller stack would save no memory, because only the pages that are touched use any.
+pub const SMALL_STACK_BYTES: usize = 64 * 1024;
 /// Maximum number of jobs queued in a [`SerialQueue`]. Submitting more blocks the caller.
 const QUEUED_JOBS_MAX: usize = 1_000;
 

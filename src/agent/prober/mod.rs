@@ -41,7 +41,7 @@ use crate::sys::budget::{self, Permit};
 use crate::sys::clock;
 use crate::sys::log::LogLimit;
 use crate::sys::notifier::Notifier;
-use crate::sys::threads::{self, lock};
+use crate::sys::threads::{self, SMALL_STACK_BYTES, lock};
 use checkpoint::{PathClock, SavedLine};
 use unresponsive::{PendingFile, record_connect_outcome};
 
@@ -62,9 +62,6 @@ const SPAWN_RETRY_DELAY: Duration = Duration::from_secs(1);
 const WAITING_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum sleep time while there is nothing to probe.
 const SLEEP_MAX: Duration = Duration::from_secs(3600);
-/// The stack size of a worker thread, which is enough for a probe. A smaller stack would save no
-/// memory, because only the pages that are touched use any.
-const STACK_BYTES: usize = 64 * 1024;
 
 /// Runs probes on schedule and passes their results to the [`Recorder`].
 pub struct Prober {
@@ -281,7 +278,7 @@ impl Prober {
 
     fn start_worker(self: &Arc<Prober>, pool: &mut PoolState) -> Result<()> {
         let prober = Arc::clone(self);
-        threads::start("probe", STACK_BYTES, move || prober.work())?;
+        threads::start("probe", SMALL_STACK_BYTES, move || prober.work())?;
         pool.workers += 1;
         Ok(())
     }

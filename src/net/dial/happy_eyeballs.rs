@@ -14,7 +14,7 @@ use crate::model::Mono;
 use crate::model::budget::TASKS_MAX;
 use crate::net::stream::time_left;
 use crate::sys::clock;
-use crate::sys::threads::{Pool, lock};
+use crate::sys::threads::{Pool, SMALL_STACK_BYTES, lock};
 
 /// The delay between starting two connection attempts ("Connection Attempt Delay" in RFC 8305). It
 /// is shortened if necessary, so that the attempt on the last address still gets half of the
@@ -22,11 +22,10 @@ use crate::sys::threads::{Pool, lock};
 pub const HEAD_START: Duration = Duration::from_millis(250);
 /// An unresponsive address is reported as slow if it delays the connection by at least this long.
 const REPORTED_DELAY_MIN: Duration = Duration::from_millis(50);
-const STACK_BYTES: usize = 64 * 1024;
 
 /// The threads of the connection attempts. Probes have paid for theirs from the budget.
 static POOL: LazyLock<Arc<Pool>> =
-    LazyLock::new(|| Pool::new("connect", STACK_BYTES, TASKS_MAX as usize));
+    LazyLock::new(|| Pool::new("connect", SMALL_STACK_BYTES, TASKS_MAX as usize));
 
 /// A function that connects to an address within a timeout.
 pub type Connect = fn(&SocketAddr, Duration) -> io::Result<TcpStream>;

@@ -101,9 +101,7 @@ mod local {
 
     use super::*;
     use crate::sys::notifier::Notifier;
-    use crate::sys::threads::{Pool, lock};
-
-    const STACK_BYTES: usize = 64 * 1024;
+    use crate::sys::threads::{Pool, SMALL_STACK_BYTES, lock};
 
     /// Carries the result to the waiting thread. A channel would add 9 KiB to the static agent.
     #[derive(Default)]
@@ -120,7 +118,7 @@ mod local {
         let generation = attempt.finished.generation();
         let shared = Arc::clone(&attempt);
         let path = path.to_string();
-        Pool::new("connect", STACK_BYTES, 1).run(move || {
+        Pool::new("connect", SMALL_STACK_BYTES, 1).run(move || {
             let result = UnixStream::connect(path);
             *lock(&shared.result) = Some(result);
             shared.finished.notify();

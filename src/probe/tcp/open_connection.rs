@@ -16,7 +16,7 @@ use crate::net::graceful_close::CloseStep;
 use crate::net::stream::TimedStream;
 use crate::sys::budget::Permit;
 use crate::sys::clock;
-use crate::sys::threads::{self, lock};
+use crate::sys::threads::{self, SMALL_STACK_BYTES, lock};
 
 /// How long a probe waits for its connection to close before leaving it to a background thread. The
 /// wait is also limited to a quarter of the probe interval.
@@ -35,7 +35,6 @@ const GREETING_PORTS: [u16; 10] = [21, 22, 25, 110, 143, 465, 587, 993, 995, 330
 /// Maximum number of bytes that are read and discarded while closing.
 const DRAIN_BYTES_MAX: usize = 1024 * 1024;
 const GREETERS_MAX: usize = 100_000;
-const STACK_BYTES: usize = 64 * 1024;
 
 /// A sorted list of the servers that are known to send a greeting. Probes without a script wait for
 /// that greeting before closing the connection.
@@ -153,7 +152,7 @@ impl OpenConnection {
         closing.push(addr);
         drop(closing);
 
-        let started = threads::start("leave", STACK_BYTES, move || {
+        let started = threads::start("leave", SMALL_STACK_BYTES, move || {
             self.advance(deadline, CloseStage::Drain);
             release_background_slot(addr);
             drop((self, permit));

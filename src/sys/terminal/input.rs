@@ -8,12 +8,11 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::sync::mpsc::{Receiver, sync_channel};
 
 use crate::base::error::Result;
-use crate::sys::threads;
+use crate::sys::threads::{self, SMALL_STACK_BYTES};
 
 /// Maximum line length in bytes. The rest of a longer line is discarded.
 const LINE_LEN_MAX: usize = 4096;
 const BUFFERED_LINES_MAX: usize = 16;
-const STACK_BYTES: usize = 64 * 1024;
 
 /// A channel of lines without their terminators, which disconnects at the end of the input. Invalid
 /// UTF-8 is replaced with U+FFFD.
@@ -22,7 +21,7 @@ pub type Lines = Receiver<String>;
 /// Spawns a thread that reads lines from `stream`, such as stdin or scripted input.
 pub fn lines(stream: impl Read + Send + 'static) -> Result<Lines> {
     let (sender, lines) = sync_channel(BUFFERED_LINES_MAX);
-    threads::start("stdin", STACK_BYTES, move || {
+    threads::start("stdin", SMALL_STACK_BYTES, move || {
         let mut stream = BufReader::new(stream);
         while let Ok(Some(line)) = read_line(&mut stream) {
             if sender.send(line).is_err() {
