@@ -12,7 +12,7 @@ use super::prober::Prober;
 use crate::base::text::is_digits;
 use crate::base::text::redact::{Redactor, redact_message};
 use crate::config::quoted;
-use crate::model::heartbeat::{PATH_PREFIX, SecretHash};
+use crate::model::heartbeat::SecretHash;
 use crate::net::http::reply::Reply;
 use crate::net::http::request::{Method, Request, Upload};
 use crate::probe::heartbeat::CheckIn;
@@ -69,17 +69,6 @@ const MESSAGE_CHARS_MAX: usize = 200;
 pub struct HeartbeatRoute(pub(super) Arc<Prober>);
 
 impl HeartbeatRoute {
-    /// Returns whether `request` belongs to this route.
-    pub fn matches(request: &Request) -> bool {
-        request.path.starts_with(PATH_PREFIX)
-    }
-
-    /// Returns the secret in a request's path, and the part of the path after it.
-    pub fn split_path(request: &Request) -> (&str, &str) {
-        let rest = request.path.strip_prefix(PATH_PREFIX).unwrap_or_default();
-        rest.split_once('/').unwrap_or((rest, ""))
-    }
-
     /// Passes a job's check-in to the agent, and returns the HTTP response once the heartbeat's
     /// state has been saved.
     pub fn answer(&self, request: &Request) -> Reply {
@@ -87,7 +76,7 @@ impl HeartbeatRoute {
             return Reply::text(405, "only GET, HEAD, POST and PUT are allowed here")
                 .with_header("Allow", "GET, HEAD, POST, PUT");
         }
-        let (secret, suffix) = HeartbeatRoute::split_path(request);
+        let (secret, suffix) = request.check_in_path();
         let check_in = parse_check_in(suffix, request);
         // Verify the secret even if the request is no check-in, so that an unknown secret always
         // gets a 404. `CheckIn::Start` changes no state.
@@ -152,7 +141,7 @@ fn with_message(check_in: CheckIn, request: &Request) -> CheckIn {
         return check_in;
     };
     let mut redactor = Redactor::default();
-    redactor.add(HeartbeatRoute::split_path(request).0);
+    redactor.add(request.check_in_path().0);
     let mut message = redact_message(&redactor.redact(message));
     if let Some((end, _)) = message.char_indices().nth(MESSAGE_CHARS_MAX) {
         message.replace_range(end.., "…");

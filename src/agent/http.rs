@@ -61,7 +61,7 @@ pub fn start(agent: &Arc<Agent>, options: WebOptions) -> Result<SocketAddr> {
 
 /// Routes an HTTP request. Heartbeat check-ins and `/healthz` are exempt from access control.
 fn answer(web: &AgentWeb, request: &Request) -> Answer {
-    if HeartbeatRoute::matches(request) {
+    if request.is_check_in() {
         return HeartbeatRoute(Arc::clone(&web.agent.prober)).answer(request).into();
     }
     if !request.is_read_only() {

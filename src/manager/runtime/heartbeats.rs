@@ -89,7 +89,7 @@ impl Core {
 
     fn is_for_paused_heartbeat(&self, request: &Request) -> bool {
         // Compare hashes, so that the time taken reveals nothing about a secret.
-        let hash = SecretHash::of(HeartbeatRoute::split_path(request).0);
+        let hash = SecretHash::of(request.check_in_path().0);
         let fleet = self.fleet();
         let current = lock(&self.heartbeat_secrets);
         let paused = fleet.targets.iter().filter(|target| target.paused);

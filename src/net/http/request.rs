@@ -289,8 +289,14 @@ impl Request {
 
     /// Returns whether this is a heartbeat's check-in. Its body may have any length, because jobs
     /// often post their whole log.
-    fn is_check_in(&self) -> bool {
+    pub fn is_check_in(&self) -> bool {
         self.path.starts_with(heartbeat::PATH_PREFIX)
+    }
+
+    /// Returns the secret in a check-in's path, and the part of the path after it.
+    pub fn check_in_path(&self) -> (&str, &str) {
+        let rest = self.path.strip_prefix(heartbeat::PATH_PREFIX).unwrap_or_default();
+        rest.split_once('/').unwrap_or((rest, ""))
     }
 
     pub fn is_read_only(&self) -> bool {

@@ -15,7 +15,6 @@ use super::client_watch::ClientWatch;
 use super::reply::{EVENTS, Reply};
 use super::request::{self, Method, Request, Upload};
 use crate::base::error::Result;
-use crate::model::heartbeat::PATH_PREFIX;
 use crate::net::connection_limiter::{ConnectionLimiter, Permit};
 use crate::net::listen;
 use crate::net::stream::TimedStream;
@@ -189,12 +188,12 @@ fn answer_upload(
     let first = handler(&request);
     // The route checks the secret before it rejects anything else.
     let is_verified = matches!(&first, Answer::Whole(reply) if matches!(reply.status, 200 | 400));
-    let secret = request.path[PATH_PREFIX.len()..].split('/').next().unwrap_or_default();
+    let secret = request.check_in_path().0.to_string();
     let mut uploads = lock(&state.uploads);
-    let same = uploads.iter().filter(|other| *other == secret).count();
+    let same = uploads.iter().filter(|other| **other == secret).count();
     let has_slot = is_verified && uploads.len() < UPLOADS_MAX && same < UPLOADS_PER_SECRET_MAX;
     if has_slot {
-        uploads.push(secret.to_string());
+        uploads.push(secret.clone());
         source.get_mut().deadline = clock::mono().after(UPLOAD_TIMEOUT);
     }
     drop(uploads);
@@ -203,7 +202,7 @@ fn answer_upload(
     let is_complete = request::skim_chunks(source, &mut request.body);
     permit.set_idle(None);
     let mut uploads = lock(&state.uploads);
-    if let Some(index) = uploads.iter().position(|other| has_slot && other == secret) {
+    if let Some(index) = uploads.iter().position(|other| has_slot && *other == secret) {
         uploads.swap_remove(index);
     }
     drop(uploads);

@@ -42,7 +42,6 @@ use self::page::Parts;
 use self::public_names::DisplayNames;
 use self::query::{Query, Topic};
 use self::view::{ListedTarget, View};
-use crate::agent::heartbeat_route::HeartbeatRoute;
 use crate::base::error::{self, Error};
 use crate::sys::threads::lock;
 
@@ -260,7 +259,7 @@ fn find_handler(path: &str) -> Option<Handler> {
 
 /// Routes a request to its handler.
 fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
-    if HeartbeatRoute::matches(request) {
+    if request.is_check_in() {
         return Ok(web.core.answer_heartbeat(request).into());
     }
     if !request.is_read_only() {
