@@ -170,7 +170,7 @@ fn serve(stream: TcpStream, peer: SocketAddr, behaviour: &Behaviour) {
 /// Handles a connection according to the server's mode. Returns when the client closes the
 /// connection, or after the delay in `close` mode. Fails if the connection is idle for too long.
 fn respond(stream: &mut TimedStream, behaviour: &Behaviour) -> io::Result<()> {
-    stream.deadline = clock::mono().after(behaviour.delay + IDLE_TIMEOUT);
+    stream.set_timeout(behaviour.delay + IDLE_TIMEOUT);
     if matches!(behaviour.mode, Mode::Banner | Mode::Close) {
         clock::sleep(behaviour.delay);
     }
@@ -185,7 +185,7 @@ fn respond(stream: &mut TimedStream, behaviour: &Behaviour) -> io::Result<()> {
         if len == 0 {
             return Ok(());
         }
-        stream.deadline = clock::mono().after(behaviour.delay + IDLE_TIMEOUT);
+        stream.set_timeout(behaviour.delay + IDLE_TIMEOUT);
         if behaviour.mode == Mode::Echo {
             clock::sleep(behaviour.delay);
             stream.write_all(&buffer[..len])?;

@@ -54,6 +54,11 @@ impl TimedStream {
         TimedStream { free_capacity: NEW_SOCKET_CAPACITY, ..TimedStream::new(stream, deadline) }
     }
 
+    /// Moves the deadline to `timeout` from now.
+    pub fn set_timeout(&mut self, timeout: Duration) {
+        self.deadline = clock::mono().after(timeout);
+    }
+
     pub fn peer(&self) -> Option<IpAddr> {
         self.stream.peer_addr().ok().map(|addr| addr.ip())
     }
@@ -77,7 +82,7 @@ impl TimedStream {
     ///
     /// Closing with unread input would reset the connection, and the peer could lose what was sent.
     pub fn finish(mut self) {
-        self.deadline = clock::mono().after(FINISH_TIMEOUT);
+        self.set_timeout(FINISH_TIMEOUT);
         if self.shutdown_write().is_err() {
             return;
         }

@@ -194,7 +194,7 @@ fn answer_upload(
     let has_slot = is_verified && uploads.len() < UPLOADS_MAX && same < UPLOADS_PER_SECRET_MAX;
     if has_slot {
         uploads.push(secret.clone());
-        source.get_mut().deadline = clock::mono().after(UPLOAD_TIMEOUT);
+        source.get_mut().set_timeout(UPLOAD_TIMEOUT);
     }
     drop(uploads);
 
@@ -231,7 +231,7 @@ fn read_request(
 
 fn send(out: &mut TimedStream, bytes: &[u8]) -> io::Result<()> {
     let transfer_time = Duration::from_secs((bytes.len() / SEND_BYTES_PER_S) as u64);
-    out.deadline = clock::mono().after(SEND_TIMEOUT + transfer_time);
+    out.set_timeout(SEND_TIMEOUT + transfer_time);
     out.write_all(bytes)
 }
 

@@ -193,7 +193,7 @@ impl OpenConnection {
                 return self.discard_input();
             }
             // The deadline may have passed, and TLS has to send its closing alert.
-            stream.deadline = clock::mono().after(CLOSE_WAIT);
+            stream.set_timeout(CLOSE_WAIT);
             self.stage = CloseStage::Drain;
             return self.connection.shutdown();
         }
@@ -205,7 +205,7 @@ impl OpenConnection {
             CloseStep::Send(bytes) => {
                 // Extend the deadline, which may have passed by now, because this is the only
                 // chance to send the message that ends the session.
-                stream.deadline = clock::mono().after(CLOSE_WAIT);
+                stream.set_timeout(CLOSE_WAIT);
                 self.connection.send(&bytes)
             }
             CloseStep::Close if greeting_deadline.is_none() => {

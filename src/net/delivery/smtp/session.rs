@@ -12,7 +12,6 @@ use crate::model::script::CertRule;
 use crate::model::{Failure, Trust};
 use crate::net::connection::{Connection, evaluate_delivery_tls, io_failure};
 use crate::net::http::{DeliveryError, Retry};
-use crate::sys::clock;
 
 /// Maximum length of a server reply that is quoted in an error message.
 const QUOTED_REPLY_BYTES_MAX: usize = 200;
@@ -120,7 +119,7 @@ impl Session {
     /// Ends the session. Errors are ignored, because the outcome of the delivery is already known.
     pub(super) fn close(mut self) {
         if self.is_usable {
-            self.connection.stream.deadline = clock::mono().after(QUIT_TIMEOUT);
+            self.connection.stream.set_timeout(QUIT_TIMEOUT);
             let _ = self.command("QUIT", "QUIT");
         }
         let _ = self.connection.shutdown();
