@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use super::reply::{Malformed, Reply};
 use crate::base::crypto::base64_string;
+use crate::base::error::Error;
 use crate::base::secret::{Credentials, Redactor, RequestPart, redactor_for};
 use crate::base::text;
 use crate::model::script::CertRule;
 use crate::model::{Failure, Trust};
 use crate::net::connection::{Connection, evaluate_delivery_tls, io_failure};
-use crate::net::http::{DeliveryError, Retry};
+use crate::net::http::DeliveryError;
 
 /// Maximum length of a server reply that is quoted in an error message.
 const QUOTED_REPLY_BYTES_MAX: usize = 200;
@@ -47,11 +48,10 @@ impl Session {
     /// Returns this host's name for EHLO. It is an address literal (RFC 5321, section 4.1.3),
     /// because servers may reject a host name that is not fully qualified.
     pub(super) fn client_name(&self) -> String {
-        let socket = self.connection.stream.try_clone_socket();
-        match socket.and_then(|socket| socket.local_addr()).map(|addr| addr.ip().to_canonical()) {
-            Ok(IpAddr::V4(ip)) => format!("[{ip}]"),
-            Ok(IpAddr::V6(ip)) => format!("[IPv6:{ip}]"),
-            Err(_) => "localhost".to_string(),
+        match self.connection.stream.local().map(|ip| ip.to_canonical()) {
+            Some(IpAddr::V4(ip)) => format!("[{ip}]"),
+            Some(IpAddr::V6(ip)) => format!("[IPv6:{ip}]"),
+            None => "localhost".to_string(),
         }
     }
 
@@ -129,7 +129,7 @@ impl Session {
 
 /// Returns a failure that is retried with the normal backoff.
 pub(super) fn temporary(message: String) -> DeliveryError {
-    DeliveryError { error: message.into(), retry: Retry::After(Duration::ZERO) }
+    Error::new(message).into()
 }
 
 /// Returns the client's response for AUTH PLAIN (RFC 4616).
