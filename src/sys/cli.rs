@@ -130,7 +130,7 @@ pub struct Args {
 impl Args {
     /// Returns the option's value, or its last value if it was repeated.
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.given.iter().rev().find(|(n, _)| *n == name).map(|(_, value)| value.as_str())
+        self.all(name).last()
     }
 
     /// Returns all values of a repeatable option, in order.
