@@ -41,7 +41,7 @@ pub use identity::load_or_create_identity;
 pub use limits::process_limits;
 pub use lock::{CONTROL_SOCKET, DirLock, is_locked, lock, still_locks, try_lock};
 pub use mount_watch::{check_dir_identity, watch_data_dir};
-pub use procfs::{boot_id, uptime_ms, write_process_metrics};
+pub use procfs::{boot_id, read_text, uptime_ms, write_process_metrics};
 pub use run_as_owner::is_root;
 pub use run_as_owner::{FileOperation, Owner, command_line_with, handle_delegation, is_trusted};
 pub use secret::read_private;

@@ -48,7 +48,7 @@ fn read_proc_self(name: &str) -> String {
 }
 
 /// Returns the text of a file of the kernel, or an empty string if it can't be read.
-pub(super) fn read_text(path: &Path) -> String {
+pub fn read_text(path: &Path) -> String {
     let bytes = read_bounded(path, FILE_BYTES_MAX).unwrap_or_default();
     String::from_utf8_lossy(&bytes).into_owned()
 }
