@@ -642,19 +642,16 @@ impl<T> PathMonitor<T> {
     /// Passes the end of a fault or doubt on to the parts of the monitor.
     fn follow_recovery(&mut self, recovery: Recovery, now: Mono) {
         self.evidence.record_recovery(recovery, &self.state, now);
+        self.meter.discard_outage(recovery.since, now);
         match recovery.part {
             Part::Lan => {
-                self.meter.discard_outage(recovery.since, now);
                 if self.evidence.main_routers().is_in_use() {
                     // The line has yet to show that it is back too.
                     self.is_known = false;
                 }
             }
-            Part::Line(Family::Any) => {
-                self.meter.discard_outage(recovery.since, now);
-                self.end_trace(Subject::Line);
-            }
-            Part::Line(Family::V4 | Family::V6) => self.meter.discard_outage(recovery.since, now),
+            Part::Line(Family::Any) => self.end_trace(Subject::Line),
+            Part::Line(Family::V4 | Family::V6) => {}
         }
         if !recovery.was_down {
             // Far ends that had stopped before the doubt are still failing, and may raise another.
