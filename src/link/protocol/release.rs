@@ -1,8 +1,7 @@
 //! The number of a release of tcpmon.
 
-use std::fmt;
-
 use crate::base::json::{self, Field, Value};
+use crate::base::text::display_as;
 
 /// The major, minor and patch number of a release. Later releases compare as greater.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,11 +20,7 @@ impl Release {
     }
 }
 
-impl fmt::Display for Release {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}.{}", self.0, self.1, self.2)
-    }
-}
+display_as!(Release: "{}.{}.{}", 0, 1, 2);
 
 impl Field for Release {
     fn read(value: &Value<'_>) -> Result<Release, String> {
