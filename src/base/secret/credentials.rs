@@ -55,7 +55,10 @@ impl Credentials {
     /// people paste passwords without encoding them.
     pub fn parse(user_info: &str) -> Credentials {
         let (user, password) = split_login(user_info).unwrap_or((user_info, ""));
-        Credentials { user: decode(user), password: decode(password) }
+        Credentials {
+            user: Secret(percent_decode_leniently(user)),
+            password: Secret(percent_decode_leniently(password)),
+        }
     }
 
     /// Returns the value of an `Authorization` or `Proxy-Authorization` header (RFC 7617).
@@ -63,8 +66,4 @@ impl Credentials {
         let pair = format!("{}:{}", self.user.expose(), self.password.expose());
         Secret::new(format!("Basic {}", base64_string(pair.as_bytes())))
     }
-}
-
-fn decode(text: &str) -> Secret {
-    Secret(percent_decode_leniently(text).unwrap_or_else(|| text.to_string()))
 }

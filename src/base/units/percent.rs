@@ -27,8 +27,9 @@ fn percent_decode_bytes(text: &str) -> Option<Vec<u8>> {
 }
 
 /// Like [`percent_decode`], but keeps a `%` that does not start an escape, as browsers do.
-pub fn percent_decode_leniently(text: &str) -> Option<String> {
-    percent_decode(&escape_stray_percents(text))
+/// Returns `text` unchanged if the result is not UTF-8.
+pub fn percent_decode_leniently(text: &str) -> String {
+    percent_decode(&escape_stray_percents(text)).unwrap_or_else(|| text.to_string())
 }
 
 /// Encodes each `%` that does not start an escape.

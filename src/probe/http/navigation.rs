@@ -480,7 +480,7 @@ fn describe_unfollowed(destination: &str, obstacle: Obstacle) -> String {
 /// Returns the path of a URL in a form that is the same for all spellings of one page.
 fn page(url: &HttpUrl) -> String {
     let path = url.path().split(';').next().unwrap_or_default().trim_end_matches('/');
-    percent_decode_leniently(path).unwrap_or_else(|| path.to_string())
+    percent_decode_leniently(path)
 }
 
 /// Returns the host in the value of a `Host` header.
