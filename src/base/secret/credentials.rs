@@ -3,6 +3,7 @@
 use super::Secret;
 use super::template::EXPLICIT_START;
 use crate::base::crypto::base64_string;
+use crate::base::text::http::split_authority;
 use crate::base::units::percent_decode_leniently;
 
 /// A URL of any scheme, split around its `user:password`.
@@ -18,8 +19,8 @@ pub struct SplitUrl<'a> {
 /// the path.
 pub fn split_user_info(url: &str) -> Option<SplitUrl<'_>> {
     let (before, rest) = url.split_at(url.find("://")? + "://".len());
-    let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-    let at = rest[..authority_end].rfind('@')?;
+    let (authority, _) = split_authority(rest);
+    let at = authority.rfind('@')?;
     Some(SplitUrl { before, user_info: &rest[..at], after: &rest[at + 1..] })
 }
 

@@ -176,7 +176,7 @@ struct Url<'a> {
 
 impl<'a> Url<'a> {
     fn split(url: &'a str) -> Url<'a> {
-        let first_delimiter = url.find(['/', '?', '#']).unwrap_or(url.len());
+        let first_delimiter = split_authority(url).0.len();
         let Some(at) = url.find("://").filter(|at| *at < first_delimiter) else {
             // The URL begins with a variable, whose value may end anywhere in the path.
             let (host, rest) = url.split_at(url.find('}').map_or(0, |at| at + 1));

@@ -8,6 +8,7 @@ use std::marker::PhantomData;
 use std::str::FromStr;
 
 use crate::base::secret::{Credentials, Environment, Redactor, Template};
+use crate::base::text::http::split_authority;
 use crate::base::units::{HostPort, HttpUrl};
 
 /// A URL type that identifies a server and contains no credentials.
@@ -149,7 +150,7 @@ impl<T: ServerUrl> UrlTemplate<T> {
     pub fn origin(&self) -> String {
         let (url, _) = Credentials::take_from(self.source());
         let start = url.find("://").map_or(0, |at| at + "://".len());
-        let end = url[start..].find(['/', '?', '#']).map_or(url.len(), |at| start + at);
+        let end = start + split_authority(&url[start..]).0.len();
         // If the host or port contains variables, cut the URL off after the last variable. Its
         // value may contain a slash, in which case the text after it would belong to the path.
         let end = url[..end].rfind('}').map_or(end, |at| at + 1);
