@@ -92,7 +92,7 @@ pub fn read_member<T: Field>(members: &[Member<'_>], key: &str) -> Result<T, Str
 }
 
 /// The non-generic part of [`read_member`], which is compiled only once.
-fn last_value<'a>(members: &[Member<'a>], key: &str) -> Option<Value<'a>> {
+pub(super) fn last_value<'a>(members: &[Member<'a>], key: &str) -> Option<Value<'a>> {
     members.iter().rfind(|member| member.key == key).map(|member| member.value)
 }
 

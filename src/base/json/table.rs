@@ -13,7 +13,8 @@
 
 use std::sync::Arc;
 
-use super::{Kind, Member, Object};
+use super::field::last_value;
+use super::{Member, Object};
 
 /// A type that is serialized as members of an object, which may have other members too.
 pub trait Members: Sized {
@@ -171,8 +172,5 @@ pub fn has_key(key: &str) -> impl Fn(&[Member<'_>]) -> bool {
 
 /// Returns the condition that an object has `key`, with a value other than `null`.
 pub fn has_value(key: &str) -> impl Fn(&[Member<'_>]) -> bool {
-    move |members| {
-        let member = members.iter().rfind(|member| member.key == key);
-        member.is_some_and(|member| member.value.kind() != Kind::Null)
-    }
+    move |members| last_value(members, key).is_some_and(|value| !value.is_null())
 }

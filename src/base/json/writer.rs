@@ -127,8 +127,7 @@ impl Object<'_> {
     }
 
     pub fn u64(&mut self, key: &str, value: u64) -> &mut Self {
-        push_fmt(self.key(key), format_args!("{value}"));
-        self
+        self.field(key, &value)
     }
 
     /// Writes a number, or `null` for NaN and infinity, which JSON cannot represent.
