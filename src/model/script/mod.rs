@@ -101,9 +101,8 @@ pub fn unescape(text: &str) -> Result<Vec<u8>, String> {
             Some(b't') => b'\t',
             Some(b'\\') => b'\\',
             Some(b'x') => {
-                let high = rest.next().and_then(hex::decode_digit).ok_or(INVALID_ESCAPE)?;
-                let low = rest.next().and_then(hex::decode_digit).ok_or(INVALID_ESCAPE)?;
-                high * 16 + low
+                let (high, low) = rest.next().zip(rest.next()).ok_or(INVALID_ESCAPE)?;
+                hex::decode_pair(high, low).ok_or(INVALID_ESCAPE)?
             }
             _ => return Err(INVALID_ESCAPE.to_string()),
         });

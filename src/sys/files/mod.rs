@@ -12,7 +12,7 @@ use std::time::SystemTime;
 
 use crate::base::crypto::base64_encode;
 use crate::base::error::{Context, Error, Result, tidy_os_message};
-use crate::base::units::format_size;
+use crate::base::units::{format_size, millis};
 use crate::model::Wall;
 use crate::sys::{clock, log};
 
@@ -260,7 +260,7 @@ pub fn remove(path: &Path) -> Result<()> {
 pub fn modified(path: &Path) -> Option<Wall> {
     let stamp = disk::metadata(path).ok()?.modified?;
     let since = stamp.duration_since(SystemTime::UNIX_EPOCH).ok()?;
-    u64::try_from(since.as_millis()).ok().map(Wall)
+    Some(Wall(millis(since)))
 }
 
 /// Lists the entries of a directory, treating a missing directory as empty. Names that are not
