@@ -113,7 +113,8 @@ impl Inbox {
                     Entry { target: target.name.clone(), ..entry }
                 }
                 None => {
-                    let on_disk = self.load(hash);
+                    // If the file is unusable, the heartbeat starts afresh.
+                    let on_disk = self.file(hash).load_or_log();
                     let tracker = Tracker::new(timing, on_disk.clone(), now);
                     Entry { target: target.name.clone(), tracker, on_disk, is_saving: false }
                 }
@@ -224,11 +225,6 @@ impl Inbox {
     fn write(&self, hash: SecretHash, state: &SavedState) -> Result<()> {
         files::ensure_dir(&self.dir)?;
         self.file(hash).save(state)
-    }
-
-    /// Reads a state file. If it is unusable, the error is logged and the heartbeat starts afresh.
-    fn load(&self, hash: SecretHash) -> Option<SavedState> {
-        self.file(hash).load_or_log()
     }
 
     fn file(&self, hash: SecretHash) -> StateFile {
