@@ -204,12 +204,7 @@ impl FromStr for SecretHash {
     type Err = String;
 
     fn from_str(text: &str) -> Result<SecretHash, String> {
-        let is_canonical =
-            text.len() == 32 && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
-        match u128::from_str_radix(text, 16) {
-            Ok(number) if is_canonical => Ok(SecretHash(number.to_be_bytes())),
-            _ => Err("expected 32 hex digits".to_string()),
-        }
+        Ok(SecretHash(hex::parse_number(text, 32)?.to_be_bytes()))
     }
 }
 

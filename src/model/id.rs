@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use super::Name;
 use crate::base::json::text_fields;
-use crate::base::text::display_as;
+use crate::base::text::{display_as, hex};
 
 /// Declares `u64` newtypes that are formatted and parsed as 16 lowercase hex digits.
 macro_rules! hex64 {
@@ -17,7 +17,7 @@ macro_rules! hex64 {
             type Err = String;
 
             fn from_str(text: &str) -> Result<$name, String> {
-                parse_hex(text).map($name)
+                Ok($name(hex::parse_number(text, 16)? as u64))
             }
         }
 
@@ -36,17 +36,6 @@ hex64! {
     ContentHash;
     /// Identifies a pre-shared key without revealing it.
     KeyId;
-}
-
-fn parse_hex(text: &str) -> Result<u64, String> {
-    // Require exactly 16 lowercase digits, because `from_str_radix` would also accept a sign,
-    // uppercase digits and other lengths.
-    let is_canonical =
-        text.len() == 16 && text.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));
-    match u64::from_str_radix(text, 16) {
-        Ok(value) if is_canonical => Ok(value),
-        _ => Err("expected 16 hex digits".to_string()),
-    }
 }
 
 /// Identifies one version of an agent's configuration.
