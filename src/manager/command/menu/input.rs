@@ -11,7 +11,7 @@ use super::screen::{all_entries, listed_name, numbered_settings};
 use crate::base::error::{Error, Result};
 use crate::base::json;
 use crate::base::text::redact::redact_input;
-use crate::base::text::{Join, closest_match};
+use crate::base::text::{Join, closest_match, is_digits};
 use crate::fleet::edit::{Section, Selector, Setting, SettingRow, has_key, is_target_key};
 use crate::fleet::{Fleet, naming};
 use crate::manager::command::add::{ADD, is_setting};
@@ -83,7 +83,7 @@ impl View<'_> {
             // `status` is both a key and a command, and only the command is followed by a name.
             let is_command = find_program(first).is_some()
                 && words.get(1).is_some_and(|word| word.starts_with("--") || self.is_entry(word));
-            if is_number(first) || (self.is_key(entry, first) && !is_command) {
+            if is_digits(first) || (self.is_key(entry, first) && !is_command) {
                 return self.parse_setting(entry, line);
             }
         }
@@ -197,7 +197,7 @@ impl View<'_> {
         let key = match row {
             Some((_, row)) if value.is_empty() => return Ok(Request::AskValue(entry.clone(), row)),
             Some((_, row)) => row.key,
-            None if is_number(first) => {
+            None if is_digits(first) => {
                 return Err(format!("no setting has the number {first}").into());
             }
             None if value.is_empty() && self.is_key(entry, first) => {
@@ -235,7 +235,7 @@ impl View<'_> {
         };
         let mut resolved = Vec::new();
         for (position, word) in words.drain(..).enumerate() {
-            let is_reference = is_number(&word) || (command == "remove" && self.is_entry(&word));
+            let is_reference = is_digits(&word) || (command == "remove" && self.is_entry(&word));
             if !(1..=count).contains(&position) || !is_reference {
                 resolved.push(word);
                 continue;
@@ -301,7 +301,7 @@ impl View<'_> {
     }
 
     fn is_entry(&self, word: &str) -> bool {
-        !is_number(word) && self.find(word).is_ok()
+        !is_digits(word) && self.find(word).is_ok()
     }
 
     fn require_unused(&self, section: Section, name: &str) -> Result<Selector> {
@@ -339,10 +339,10 @@ impl View<'_> {
             }
             (Some(entry), _) => self.position(entry).map(|_| entry.clone()),
             (None, Some(entry)) => Ok(entry),
-            (None, None) if is_number(word) && self.listed.is_empty() => {
+            (None, None) if is_digits(word) && self.listed.is_empty() => {
                 Err(format!("nothing is named {word}; type a name from the list").into())
             }
-            (None, None) if is_number(word) => Err(format!("nothing has the number {word}").into()),
+            (None, None) if is_digits(word) => Err(format!("nothing has the number {word}").into()),
             (None, None) if word.contains('.') => Err(format!(
                 "no target is named {}; to add one, type NAME=HOST",
                 redact_input(word)
@@ -374,7 +374,7 @@ pub(super) fn typed_setting(key: &str, text: &str) -> Setting {
 pub(super) fn require_target(line: &str) -> Result<()> {
     let first = line.split(|c: char| c.is_whitespace() || "=,;|".contains(c)).next();
     let first = first.unwrap_or_default().trim_end_matches(['.', ')', ':']);
-    if is_number(first) {
+    if is_digits(first) {
         return Err(format!(
             "a line that begins with a number adds no target; for a target with that name, type add {first}=HOST:PORT"
         )
@@ -414,10 +414,6 @@ fn after_first_word(line: &str) -> &str {
     line.trim().split_once(char::is_whitespace).map_or("", |(_, rest)| rest.trim_start())
 }
 
-fn is_number(word: &str) -> bool {
-    !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_digit())
-}
-
 /// Returns whether a line is a name followed by `KEY=VALUE`, as opposed to a new target whose name
 /// has several words. A misspelled name or command must not create a target.
 fn has_settings(words: &[&str]) -> bool {
@@ -426,7 +422,7 @@ fn has_settings(words: &[&str]) -> bool {
     let mut pairs = before_options.filter_map(|word| word.split_once('='));
     let is_pair = |(key, value): (&str, &str)| {
         let is_key = !key.is_empty() && !key.contains([':', '/']);
-        is_key && (is_target_key(key) || !value.contains(':') || is_number(first))
+        is_key && (is_target_key(key) || !value.contains(':') || is_digits(first))
     };
     !first.contains([':', '=']) && pairs.any(is_pair)
 }
