@@ -44,11 +44,10 @@ pub fn is_local_address(ip: IpAddr) -> bool {
 /// Returns whether packets to `ip` stay on this host. Unlike [`is_local_address`], this also holds on a
 /// load balancer that may bind to any address.
 pub fn is_routed_to_self(ip: IpAddr) -> bool {
-    let any = if ip.is_ipv4() { IpAddr::from([0_u8; 4]) } else { IpAddr::from([0_u8; 16]) };
     // Unless any address can be bound, that test is enough, and it also finds secondary addresses.
     let unassigned = IpAddr::from([192, 0, 2, 255]);
     is_local_address(ip)
-        && (source_address(any, ip).is_ok_and(|source| source == ip)
+        && (source_address(ip).is_ok_and(|source| source == ip)
             || (ip.is_ipv4() && !is_local_address(unassigned)))
 }
 
@@ -69,16 +68,22 @@ pub fn outgoing_address(any: IpAddr) -> Result<IpAddr> {
         IpAddr::V4(_) => IpAddr::from([192, 0, 2, 1]),
         IpAddr::V6(_) => IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, 1]),
     };
-    source_address(any, remote).context(|| "find this host's address")
+    source_address(remote).context(|| "find this host's address")
 }
 
-/// Returns the address from which a socket that is bound to `any` reaches `remote`.
+/// Returns the address from which this host reaches `remote`.
+pub(super) fn source_address(remote: IpAddr) -> io::Result<IpAddr> {
+    Ok(connect_udp((remote, 9).into())?.local_addr()?.ip())
+}
+
+/// Returns a socket that only exchanges datagrams with `remote`.
 ///
 /// No packets are sent: connecting a UDP socket only looks up the route.
-pub(super) fn source_address(any: IpAddr, remote: IpAddr) -> io::Result<IpAddr> {
+pub(super) fn connect_udp(remote: SocketAddr) -> io::Result<UdpSocket> {
+    let any = if remote.is_ipv4() { IpAddr::from([0_u8; 4]) } else { IpAddr::from([0_u8; 16]) };
     let socket = UdpSocket::bind((any, 0))?;
-    socket.connect((remote, 9))?;
-    Ok(socket.local_addr()?.ip())
+    socket.connect(remote)?;
+    Ok(socket)
 }
 
 /// Returns this host's source addresses on its default routes for IPv4 and IPv6, where it has one.

@@ -19,7 +19,6 @@ use crate::net::position::HostNetwork;
 use crate::sys::clock;
 
 const GROUP: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(224, 0, 0, 251)), 5353);
-const ANY_SOURCE: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 /// How long to wait after each transmission. Wi-Fi doesn't repeat a multicast packet that is lost.
 const TIMEOUTS: [Duration; 3] =
     [Duration::from_millis(250), Duration::from_millis(500), Duration::from_millis(750)];
@@ -50,7 +49,7 @@ pub fn lookup(name: &str, last_addrs: &[IpAddr]) -> io::Result<Vec<IpAddr>> {
     // take the default route, which on a router or with a VPN doesn't lead to the LAN.
     let mut sources: Vec<IpAddr> = lans.iter().filter_map(own_address).take(SOURCES_MAX).collect();
     if sources.is_empty() {
-        sources.push(ANY_SOURCE);
+        sources.push(Ipv4Addr::UNSPECIFIED.into());
     }
     let sockets = sources.into_iter().map(open).collect::<io::Result<_>>()?;
     Client { sockets, group: GROUP, lans }.ask(&query, last_addrs, &TIMEOUTS)
@@ -59,7 +58,7 @@ pub fn lookup(name: &str, last_addrs: &[IpAddr]) -> io::Result<Vec<IpAddr>> {
 /// Returns this host's address in `lan`, if that is an IPv4 network.
 fn own_address(lan: &Cidr) -> Option<IpAddr> {
     let IpAddr::V4(base) = lan.address() else { return None };
-    listen::source_address(ANY_SOURCE, Ipv4Addr::from_bits(base.to_bits() | 1).into()).ok()
+    listen::source_address(Ipv4Addr::from_bits(base.to_bits() | 1).into()).ok()
 }
 
 fn open(source: IpAddr) -> io::Result<UdpSocket> {

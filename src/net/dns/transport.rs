@@ -1,10 +1,11 @@
 //! Exchanges DNS messages with a name server over UDP and TCP (RFC 1035, section 4.2).
 
 use std::io::{self, Read, Write};
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, UdpSocket};
+use std::net::{SocketAddr, TcpStream, UdpSocket};
 
 use super::{Query, Reply};
 use crate::model::Mono;
+use crate::net::listen;
 use crate::net::stream::{TimedStream, time_left};
 
 /// The size of the receive buffer. Without EDNS the limit is 512 bytes, but some servers exceed it.
@@ -15,12 +16,7 @@ pub struct UdpClient(UdpSocket);
 
 impl UdpClient {
     pub fn connect(server: SocketAddr) -> io::Result<UdpClient> {
-        let socket = match server {
-            SocketAddr::V4(_) => UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?,
-            SocketAddr::V6(_) => UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0))?,
-        };
-        socket.connect(server)?;
-        Ok(UdpClient(socket))
+        listen::connect_udp(server).map(UdpClient)
     }
 
     pub fn send(&self, query: &Query) -> io::Result<()> {

@@ -10,7 +10,7 @@
 
 mod linux;
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -112,7 +112,7 @@ impl HostNetwork {
     /// Returns whether the host has no route to `destination`, although its `gateway` is still in its LAN.
     pub fn has_lost_route(&self, gateway: IpAddr, destination: IpAddr) -> bool {
         self.is_behind(gateway)
-            && listen::source_address(Ipv4Addr::UNSPECIFIED.into(), destination)
+            && listen::source_address(destination)
                 .is_err_and(|error| error.kind() == std::io::ErrorKind::NetworkUnreachable)
     }
 
@@ -125,7 +125,7 @@ impl HostNetwork {
     }
 
     pub fn position(&self) -> HostPosition {
-        self.position_with(&|ip| listen::source_address(Ipv4Addr::UNSPECIFIED.into(), ip).ok())
+        self.position_with(&|ip| listen::source_address(ip).ok())
     }
 
     /// Returns the networks of the place where the host is: the LANs of a router, or else the
