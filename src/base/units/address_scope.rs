@@ -46,6 +46,14 @@ impl AddressScope {
     }
 }
 
+/// Returns whether `ip` is only valid on the link to which it belongs.
+pub fn is_link_local(ip: IpAddr) -> bool {
+    match ip {
+        IpAddr::V4(ip) => ip.is_link_local(),
+        IpAddr::V6(ip) => ip.is_unicast_link_local(),
+    }
+}
+
 impl Host {
     /// Returns whether the host is written as a private or loopback address, or as a name that has no
     /// dot or is in a local domain. Such a host may be a different device in each network.

@@ -20,7 +20,7 @@ use crate::base::text::{Join, is_digits};
 pub(crate) use address::refuse_variable_in_host;
 pub use address::{Family, HostPort};
 pub(crate) use address::{Host, is_host};
-pub(crate) use address_scope::AddressScope;
+pub(crate) use address_scope::{AddressScope, is_link_local};
 pub use cidr::AddressFilter;
 pub(crate) use cidr::Cidr;
 pub(crate) use percent::percent_encode;

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use crate::base::units::{AddressFilter, AddressScope};
+use crate::base::units::{AddressFilter, AddressScope, is_link_local};
 use crate::model::line::HostPosition;
 
 #[derive(Debug, Clone, Copy)]
@@ -59,13 +59,11 @@ impl Surroundings {
 
     /// Returns whether `address` is outside the LAN, as far as that is known.
     pub fn is_outside_lan(&self, address: Address) -> bool {
-        let is_link_local = match address.ip {
-            IpAddr::V4(v4) => v4.is_link_local(),
-            IpAddr::V6(v6) => v6.is_unicast_link_local(),
-        };
         match address.scope {
             AddressScope::Own => false,
-            AddressScope::Private if is_link_local || self.position.lans.is_empty() => false,
+            AddressScope::Private if is_link_local(address.ip) || self.position.lans.is_empty() => {
+                false
+            }
             AddressScope::Private => !self.is_near(address.ip),
             AddressScope::Public => true,
         }

@@ -18,7 +18,7 @@ use super::downtime::{OUTAGE_MIN, STARTS_WITHIN, WINDOW, deadline, grace_end, le
 use super::health::State;
 use super::suppression::{Excused, Suppression};
 use super::timeline::{StateChange, Timeline};
-use crate::base::units::{AddressScope, Cidr, Family};
+use crate::base::units::{AddressScope, Cidr, Family, is_link_local};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Rules, Versioned, Wall};
@@ -78,11 +78,9 @@ impl Lans {
     /// Returns whether `target` is a private address that is known to be outside these networks.
     pub fn exclude(&self, target: IpAddr) -> bool {
         let target = target.to_canonical();
-        let is_link_local = match target {
-            IpAddr::V4(ip) => ip.is_link_local(),
-            IpAddr::V6(ip) => ip.is_unicast_link_local(),
-        };
-        if is_link_local || AddressScope::classify(target, |_| false) != AddressScope::Private {
+        if is_link_local(target)
+            || AddressScope::classify(target, |_| false) != AddressScope::Private
+        {
             return false;
         }
         match self {

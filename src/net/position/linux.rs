@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 
 use super::{HostNetwork, Interface, Medium};
-use crate::base::units::{AddressScope, Cidr};
+use crate::base::units::{AddressScope, Cidr, is_link_local};
 use crate::sys::files;
 
 /// Maximum size of a routing table, which is enough for over a thousand routes.
@@ -66,10 +66,8 @@ impl Route<'_> {
 
     /// Returns the network that this route attaches, unless it is link-local or a single host.
     fn attached_network(&self) -> Option<Cidr> {
-        let is_network = match self.destination {
-            IpAddr::V4(ip) => self.prefix_len < 32 && !ip.is_link_local(),
-            IpAddr::V6(ip) => self.prefix_len < 128 && !ip.is_unicast_link_local(),
-        };
+        let address_bits = if self.destination.is_ipv4() { 32 } else { 128 };
+        let is_network = self.prefix_len < address_bits && !is_link_local(self.destination);
         let is_attached = !self.has_gateway() && !self.leads_out();
         (is_network && is_attached && !self.destination.is_multicast())
             .then(|| Cidr::new(self.destination, self.prefix_len))
