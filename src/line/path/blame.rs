@@ -6,6 +6,7 @@
 //! interruption is reported. On a lossy line, the target gets several such chances.
 
 use std::collections::VecDeque;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use super::evidence::NetworkEvidence;
@@ -207,11 +208,8 @@ impl Judge<'_> {
 
     /// Returns whether `probe` timed out before any reply could have crossed the line.
     fn was_line_too_slow(&self, probe: &HeldProbe) -> bool {
-        let address = self.evidence.peers().target(probe.target).and_then(|peer| peer.address);
-        address.is_some_and(|address| {
-            self.evidence.surroundings().is_outside_lan(address)
-                && self.meter.was_slower_than(probe.took, address.ip, probe.started)
-        })
+        self.ip_outside_lan(probe)
+            .is_some_and(|ip| self.meter.was_slower_than(probe.took, ip, probe.started))
     }
 
     /// Returns whether an outage of the LAN or the line may yet turn out to explain `probe`.
@@ -224,9 +222,13 @@ impl Judge<'_> {
     /// Returns whether `probe` may have had to cross the line. For a private address, such as one
     /// behind a VPN, the manager decides that, so it has to learn of a cut before the failures.
     fn may_need_line(&self, probe: &HeldProbe) -> bool {
-        let address = self.evidence.peers().target(probe.target).and_then(|peer| peer.address);
-        probe.scope == AddressScope::Public
-            || address.is_some_and(|address| self.evidence.surroundings().is_outside_lan(address))
+        probe.scope == AddressScope::Public || self.ip_outside_lan(probe).is_some()
+    }
+
+    /// Returns the address of the target of `probe`, if that is outside the LAN.
+    fn ip_outside_lan(&self, probe: &HeldProbe) -> Option<IpAddr> {
+        let address = self.evidence.peers().target(probe.target)?.address?;
+        self.evidence.surroundings().is_outside_lan(address).then_some(address.ip)
     }
 
     /// Returns whether the line may yet turn out to explain a probe that began at `started`.
