@@ -305,8 +305,7 @@ impl FarEnds {
 
     /// Records any response from `ip` to new contact that began at `sent`.
     pub fn record_response(&mut self, ip: IpAddr, sent: Mono) {
-        let answers = &mut self.answers[side_of(ip)];
-        answers.any.advance_to(sent);
+        self.answers[side_of(ip)].any.advance_to(sent);
     }
 
     /// Records a message from the remote agent at `ip`, which is proof. Only the latest agents are
@@ -320,8 +319,7 @@ impl FarEnds {
 
     /// Records that new contact with the manager at `ip` has succeeded.
     pub fn record_manager_reached(&mut self, ip: IpAddr, sent: Mono) {
-        let answers = &mut self.answers[side_of(ip)];
-        answers.manager.advance_to(sent);
+        self.answers[side_of(ip)].manager.advance_to(sent);
         let end = &mut self.manager(ip).end;
         end.reset();
         end.has_worked = true;
@@ -409,8 +407,7 @@ impl FarEnds {
     pub fn record_echo(&mut self, ip: IpAddr, sent: Mono, has_replied: bool) -> bool {
         let mut has_returned = self.record_manager_echo(ip, sent, has_replied);
         if has_replied {
-            let answers = &mut self.answers[side_of(ip)];
-            answers.echo.advance_to(sent);
+            self.answers[side_of(ip)].echo.advance_to(sent);
         }
         for end in self.ends_mut().filter(|end| end.is_idle && end.ip == ip) {
             has_returned |= has_replied && end.stopped_at.is_some();

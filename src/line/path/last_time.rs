@@ -18,19 +18,18 @@ pub(super) trait LastTime {
     fn just_after(self) -> Mono;
 }
 
+// `None` compares as less than any time.
 impl LastTime for Option<Mono> {
     fn happened_since(self, time: Mono) -> bool {
-        self.is_some_and(|last| last >= time)
+        self >= Some(time)
     }
 
     fn happened_after(self, time: Mono) -> bool {
-        self.is_some_and(|last| last > time)
+        self > Some(time)
     }
 
     fn advance_to(&mut self, time: Mono) {
-        if !self.happened_since(time) {
-            *self = Some(time);
-        }
+        *self = Some(time).max(*self);
     }
 
     fn just_after(self) -> Mono {
