@@ -36,12 +36,12 @@ impl Process {
             }
             result => result,
         };
-        let child = spawned.map_err(|error| explain_spawn_error(&error))?;
+        let child = spawned.map_err(explain_spawn_error)?;
         let mut process =
             Process { child, started: clock::mono(), stdout: Vec::new(), stderr: Vec::new() };
         let Child { stdout, stderr, .. } = &mut process.child;
         let result = set_nonblocking(stdout).and_then(|()| set_nonblocking(stderr));
-        result.map_err(|error| explain_spawn_error(&error))?;
+        result.map_err(explain_spawn_error)?;
         Ok(process)
     }
 
@@ -152,9 +152,9 @@ fn complete_text(bytes: &[u8], status: Status) -> String {
     String::from_utf8_lossy(&bytes[..len]).into_owned()
 }
 
-fn explain_spawn_error(error: &io::Error) -> PingError {
+fn explain_spawn_error(error: io::Error) -> PingError {
     let cause = tidy_os_message(&error);
-    if is_exhaustion(error) {
+    if is_exhaustion(&error) {
         return PingError::Exhausted(format!("cannot start ping: {cause}"));
     }
     PingError::Unusable(match error.kind() {
