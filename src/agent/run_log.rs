@@ -37,7 +37,7 @@ const SAVE_TIMEOUT: Duration = Duration::from_secs(2);
 const IN_FLIGHT_MAX: usize = 16;
 
 /// One run of the agent, from process start to exit.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Run {
     pub epoch: Epoch,
     /// The run's ordinal number. Later runs have higher numbers.
@@ -102,8 +102,7 @@ impl RunLog {
         }
         self.is_save_due = true;
         let index = self.all.partition_point(|run| run.order <= order);
-        let run =
-            Run { epoch, order, last, in_flight: Vec::new(), left_over: Vec::new(), margin: 0 };
+        let run = Run { epoch, order, last, ..Run::default() };
         self.all.insert(index, run);
         if self.all.len() > RUNS_MAX {
             let shortest = (0..RUNS_MAX).min_by_key(|index| self.all[*index].last);

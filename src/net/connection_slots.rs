@@ -26,7 +26,7 @@ const TRUSTED_MAX: usize = 1000;
 const GRACE: Duration = Duration::from_secs(1);
 
 /// Tracks which connection slots are in use, and which addresses may use the reserved slots.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Slots {
     /// Number of unreserved slots, which any address may use.
     open_max: usize,
@@ -58,7 +58,7 @@ pub struct SlotGrant {
 
 impl Slots {
     pub fn new(open_max: usize, reserved_max: usize) -> Slots {
-        Slots { open_max, reserved_max, taken: Vec::new(), trusted: VecDeque::new(), last_id: 0 }
+        Slots { open_max, reserved_max, ..Slots::default() }
     }
 
     /// Acquires a slot for a new connection, which initially counts as idle. Returns `None` if no

@@ -30,6 +30,7 @@ use tracker::{Moment, SavedState, Tracker};
 const SAVE_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The state of all heartbeat targets whose check-ins this process receives.
+#[derive(Default)]
 pub struct Inbox {
     /// The directory of the state files, which are named after the hashes of the secrets.
     dir: PathBuf,
@@ -82,12 +83,7 @@ impl Inbox {
     pub fn new(data: &Path) -> Inbox {
         let dir = data.join("heartbeats");
         files::remove_leftovers(&dir);
-        Inbox {
-            dir,
-            has_listener: AtomicBool::new(false),
-            table: Mutex::default(),
-            write_ended: Condvar::new(),
-        }
+        Inbox { dir, ..Inbox::default() }
     }
 
     /// Sets whether this process accepts HTTP requests. If it doesn't, no check-in can arrive, so
