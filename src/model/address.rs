@@ -71,12 +71,12 @@ impl TargetAddress {
     }
 
     fn heartbeat(period: &str) -> Result<TargetAddress, String> {
-        if Cron::resembles(period) {
-            let kind = CheckKind::Cron(Arc::new(CronHeartbeat::new(period.parse()?)));
-            return Ok(TargetAddress { endpoint: Heartbeat::endpoint(), kind });
-        }
-        let period = parse_human_duration(period).ok().filter(|period| PERIOD.contains(period));
-        let kind = CheckKind::Heartbeat(Heartbeat::new(period.ok_or(HEARTBEAT_EXPECTED)?));
+        let kind = if Cron::resembles(period) {
+            CheckKind::Cron(Arc::new(CronHeartbeat::new(period.parse()?)))
+        } else {
+            let period = parse_human_duration(period).ok().filter(|period| PERIOD.contains(period));
+            CheckKind::Heartbeat(Heartbeat::new(period.ok_or(HEARTBEAT_EXPECTED)?))
+        };
         Ok(TargetAddress { endpoint: Heartbeat::endpoint(), kind })
     }
 
