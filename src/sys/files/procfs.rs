@@ -21,6 +21,7 @@ pub fn write_process_metrics(out: &mut Exposition, program: &str, started: Wall)
     let status = read_proc_self("status");
     let fds = list_dir(Path::new("/proc/self/fd")).unwrap_or_default();
     let open_fds = if fds.is_empty() { None } else { Some(fds.len() as f64) };
+    let max_fds = number(&read_proc_self("limits"), "Max open files");
     let start_s = Some(started.0 as f64 / 1e3);
     let memory_bytes = |key: &str| number(&status, key).map(|kib| kib * 1024.0);
     for (header, value) in [
@@ -29,18 +30,13 @@ pub fn write_process_metrics(out: &mut Exposition, program: &str, started: Wall)
         ("process_virtual_memory_bytes gauge Virtual memory.", memory_bytes("VmSize:")),
         ("process_threads gauge Number of threads.", number(&status, "Threads:")),
         ("process_open_fds gauge Open file descriptors.", open_fds),
-        ("process_max_fds gauge Maximum number of open file descriptors.", open_files_limit()),
+        ("process_max_fds gauge Maximum number of open file descriptors.", max_fds),
         ("process_start_time_seconds gauge Start time of the process, in Unix time.", start_s),
     ] {
         if let Some(value) = value {
             out.single(header, value);
         }
     }
-}
-
-/// Returns this process's limit on open file descriptors, if it is known.
-pub fn open_files_limit() -> Option<f64> {
-    number(&read_proc_self("limits"), "Max open files")
 }
 
 fn read_proc_self(name: &str) -> String {
