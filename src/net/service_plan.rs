@@ -50,7 +50,7 @@ impl<'a> ServicePlan<'a> {
         let present = own_options.as_deref().unwrap_or(defaults);
         for word in present.split_ascii_whitespace().filter(|word| word.starts_with("--")) {
             let name = word.split('=').next().unwrap_or(word);
-            if program.options().all(|opt| opt.name != name) {
+            if program.option(name).is_none() {
                 return Err(format!("unknown option {name}: correct it in {file}").into());
             }
         }

@@ -87,6 +87,11 @@ impl Program {
         self.name.split_once(' ').map_or("", |(_, word)| word)
     }
 
+    /// Returns the option called `name`, if the program has one.
+    pub fn option(&self, name: &str) -> Option<Opt> {
+        self.options().find(|opt| opt.name == name)
+    }
+
     /// Returns the program's options, followed by `--help` and `--version`.
     pub fn options(&self) -> impl Iterator<Item = Opt> {
         self.opts.iter().chain(&[HELP, VERSION]).map(|line| Opt::new(line))
@@ -152,7 +157,7 @@ impl Args {
             words.push(self.program.command().to_string());
         }
         for (name, value) in self.given.iter().filter(|(name, _)| *name != "--data") {
-            let opt = self.program.options().find(|opt| opt.name == *name);
+            let opt = self.program.option(name);
             let placeholder = opt.map_or("", |opt| opt.value);
             if placeholder.is_empty() {
                 words.push(name.to_string());
@@ -192,7 +197,7 @@ impl Args {
 
     /// Like [`Args::parsed`], but falls back to the default stated in the help text.
     pub fn value<T>(&self, name: &str, f: impl Fn(&str) -> Result<T, String>) -> Result<T, String> {
-        let default = || self.program.options().find(|opt| opt.name == name)?.default();
+        let default = || self.program.option(name)?.default();
         let value = self.get(name).or_else(default).unwrap_or_default();
         f(value).map_err(|expected| invalid_value_error(name, &expected, value))
     }
@@ -250,7 +255,7 @@ fn parse_option(
 ) -> Result<(), String> {
     let (name, inline_value) = arg.split_once('=').unzip();
     let name = name.unwrap_or(arg);
-    let Some(opt) = parsed.program.options().find(|opt| opt.name == name) else {
+    let Some(opt) = parsed.program.option(name) else {
         return Err(unknown_option_error(parsed.program, name));
     };
     if !opt.is_repeatable && parsed.flag(opt.name) {
