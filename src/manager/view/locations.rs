@@ -96,14 +96,6 @@ pub fn current_latency(target: &TargetStatus<'_>) -> Option<u64> {
     latest_latency(latest).filter(|_| target.state.responds())
 }
 
-/// A column in the table of targets by location. It shows one agent, or several that were merged.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LocationColumn {
-    pub name: String,
-    /// Whether the agent is offline or has lost its network.
-    pub is_lost: bool,
-}
-
 /// A row of the matrix: one target.
 #[derive(Debug)]
 pub struct MatrixRow<'s> {
@@ -119,7 +111,8 @@ pub struct MatrixRow<'s> {
 /// The status of several targets, as seen from each agent location.
 #[derive(Debug)]
 pub struct LocationMatrix<'s> {
-    pub locations: Vec<LocationColumn>,
+    /// The title of each column, which shows one agent, or several that were merged.
+    pub locations: Vec<String>,
     pub rows: Vec<MatrixRow<'s>>,
 }
 
@@ -189,9 +182,7 @@ impl<'s> LocationMatrix<'s> {
                 fault: diagnose(target, &probers).map(|it| it.to_string()).unwrap_or_default(),
             });
         }
-        let column =
-            |it: &AgentStatus| LocationColumn { name: it.name.to_string(), is_lost: it.is_lost };
-        let locations = agents.iter().map(column).collect();
+        let locations = agents.iter().map(|agent| agent.name.to_string()).collect();
         LocationMatrix { locations, rows }.filled(cells, max_columns)
     }
 
@@ -220,10 +211,7 @@ impl<'s> LocationMatrix<'s> {
         }
 
         let noun = if kept.is_empty() { "agents" } else { "others" };
-        let others = (!merged.is_empty()).then(|| LocationColumn {
-            name: format!("{} {noun}", merged.len()),
-            is_lost: merged.iter().all(|&column| self.locations[column].is_lost),
-        });
+        let others = (!merged.is_empty()).then(|| format!("{} {noun}", merged.len()));
         let kept = kept.iter().map(|&column| self.locations[column].clone());
         LocationMatrix { locations: kept.chain(others).collect(), rows: self.rows }
     }
@@ -578,10 +566,7 @@ mod tests {
             let cells: Vec<String> = line.cells.iter().map(text).collect();
             format!("{}: {}: {}", line.target, cells.join(", "), line.fault)
         };
-        let place = |place: &LocationColumn| {
-            format!("{}{}", place.name, if place.is_lost { "-" } else { "" })
-        };
-        let titles = wrong.locations.iter().map(place).collect::<Vec<_>>().join(" ");
+        let titles = wrong.locations.join(" ");
         [titles]
             .into_iter()
             .filter(|text| !text.is_empty())
@@ -612,7 +597,7 @@ mod tests {
             ("a", &["x", "+"], &["a", "t00: refused: "]),
             // A place that is away is nobody's outage, but is told.
             ("a b-", &["++", "++"], &[][..]),
-            ("a b-", &["xx", "++"], &["a b-", "t00: refused, no contact: down everywhere"]),
+            ("a b-", &["xx", "++"], &["a b", "t00: refused, no contact: down everywhere"]),
         ] {
             assert_eq!(seen(places, targets), expected, "{places}: {targets:?}");
         }

@@ -154,7 +154,7 @@ impl<'s> Table<'s> {
         for (index, location) in matrix.locations.iter().enumerate() {
             let cells = matrix.rows.iter().zip(targets);
             let cells = cells.map(|(row, target)| location_cell(row.cells[index].as_ref(), target));
-            self.add_column(&location.name, cells.collect());
+            self.add_column(location, cells.collect());
         }
     }
 

@@ -121,7 +121,7 @@ fn problem_names(view: &View, problems: &[&ListedTarget]) -> Html {
 fn matrix_table(view: &View, matrix: &LocationMatrix<'_>) -> Html {
     let mut head = Html::default();
     for location in &matrix.locations {
-        let title = view.site_title(&location.name);
+        let title = view.site_title(location);
         head += html!("<th scope=\"col\">{}{}</th>", optional("from "), title);
     }
     let head = html!("<thead><tr><td></td>{}<td></td><td></td></tr></thead>", head);
