@@ -142,25 +142,8 @@ impl<'a> AgentIndex<'a> {
 impl<'s> LocationMatrix<'s> {
     /// Builds a row for each target, in order, and a column for each agent that probes any of them.
     /// Beyond `max_columns`, the locations whose results differ most from the rest keep their own
-    /// column, and the others are merged into one.
+    /// column, and the others are merged into one. `cell` gives the content of each cell.
     pub fn within(
-        targets: &[TargetStatus<'s>],
-        agents: &[AgentStatus],
-        max_columns: usize,
-    ) -> LocationMatrix<'s> {
-        LocationMatrix::build(targets, agents, max_columns, cell)
-    }
-
-    /// Like [`LocationMatrix::within`], but a failed check is shown even while its target is still up.
-    pub fn of_latest_checks(
-        targets: &[TargetStatus<'s>],
-        agents: &[AgentStatus],
-        max_columns: usize,
-    ) -> LocationMatrix<'s> {
-        LocationMatrix::build(targets, agents, max_columns, latest_check_cell)
-    }
-
-    fn build(
         targets: &[TargetStatus<'s>],
         agents: &[AgentStatus],
         max_columns: usize,
@@ -251,7 +234,7 @@ fn merge_cells(cells: &[&Cell]) -> Option<Cell> {
 }
 
 /// Returns the status of `target` from `agent`, or `None` if that agent doesn't probe it.
-fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
+pub fn state_cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     let row = target.row_of(&agent.name)?;
     if target.is_paused() {
         return Some(Cell::with_text(StateClass::Muted, "-"));
@@ -287,9 +270,9 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     })
 }
 
-/// Like [`cell`], but has the reason of a failed check in place of an earlier latency.
-fn latest_check_cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
-    let cell = cell(target, agent)?;
+/// Like [`state_cell`], but has the reason of a failed check in place of an earlier latency.
+pub fn latest_check_cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
+    let cell = state_cell(target, agent)?;
     let row = target.row_of(&agent.name)?;
     match (cell.class, row.why) {
         (StateClass::Up | StateClass::Slow, Some(why)) => {
@@ -557,7 +540,7 @@ mod tests {
         let snapshot = board.snapshot(NOW);
         let mut wrong = snapshot.targets_by_severity();
         wrong.retain(|target| target.needs_attention());
-        let wrong = LocationMatrix::within(&wrong, &snapshot.agents, 4);
+        let wrong = LocationMatrix::within(&wrong, &snapshot.agents, 4, state_cell);
         let text = |cell: &Option<Cell>| match cell {
             None => ".".to_string(),
             Some(cell) => cell.us.map_or(cell.text.clone(), |us| format!("{}ms", us / 1000)),

@@ -10,7 +10,8 @@ use crate::base::units::{format_age, format_latency};
 use crate::manager::board::{RowStatus, Snapshot, TargetStatus};
 use crate::manager::evaluate::certificate::short_status;
 use crate::manager::view::locations::{
-    AgentIndex, Cell, LocationMatrix, StateClass, class, describe_missing_agents, reason, remarks,
+    AgentIndex, Cell, LocationMatrix, StateClass, class, describe_missing_agents,
+    latest_check_cell, reason, remarks,
 };
 use crate::model::wording::{NOT_MEASURED, Reason, Status};
 use crate::model::{FailureDetail, Wall};
@@ -150,7 +151,7 @@ impl<'s> Table<'s> {
         let half_filled = 2 * cells / targets.len().max(1);
         let count = count.clamp(1, half_filled.max(SPARSE_LOCATIONS_MAX));
 
-        let matrix = LocationMatrix::of_latest_checks(targets, &snapshot.agents, count);
+        let matrix = LocationMatrix::within(targets, &snapshot.agents, count, latest_check_cell);
         for (index, location) in matrix.locations.iter().enumerate() {
             let cells = matrix.rows.iter().zip(targets);
             let cells = cells.map(|(row, target)| location_cell(row.cells[index].as_ref(), target));

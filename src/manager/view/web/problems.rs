@@ -14,6 +14,7 @@ use crate::manager::board::TargetStatus;
 use crate::manager::view::chart_axes::format_ms;
 use crate::manager::view::locations::{
     Cell, LocationMatrix, MatrixRow, certificate_remarks, class, has_certificate_warning, reason,
+    state_cell,
 };
 use crate::model::Name;
 use crate::model::wording::{Reason, SILENCED};
@@ -46,7 +47,8 @@ pub fn describe(view: &View, mut problems: Vec<&ListedTarget>, in_headline: Opti
         statuses.partition(|status| status.rows.len() > 1 && !view.agents.is_empty());
     let lines: Html = single.iter().map(|status| problem_line(view, status, in_headline)).collect();
     let Some(first) = compared.first() else { return lines + names };
-    let table = matrix_table(view, &LocationMatrix::within(&compared, &view.agents, LOCATIONS_MAX));
+    let matrix = LocationMatrix::within(&compared, &view.agents, LOCATIONS_MAX, state_cell);
+    let table = matrix_table(view, &matrix);
     if first.name == view.display_name(problems[0]) {
         table + lines + names
     } else {
