@@ -121,7 +121,7 @@ fn draw(
     } else if snapshot.total == 0 {
         lines.push(vec![("Nothing to watch yet: there are no targets.".to_string(), PLAIN)]);
     } else {
-        lines.extend(table::live_lines(&snapshot, shown, size.columns, rows));
+        lines.extend(table::lines(&snapshot, shown, size.columns, table::Purpose::Live { rows }));
     }
     lines.extend(overflow_lines(overflow, size.columns));
     let footer_at = size.rows.saturating_sub(2);

@@ -115,7 +115,7 @@ pub fn targets_table(snapshot: &Snapshot, targets: &[TargetStatus<'_>], columns:
     if targets.is_empty() {
         return out;
     }
-    for line in table::lines(snapshot, targets, columns).iter() {
+    for line in &table::lines(snapshot, targets, columns, table::Purpose::Status) {
         draw_line(line, columns, Colour::Off, &mut out);
         out.truncate(out.trim_end().len());
         out += "\n";

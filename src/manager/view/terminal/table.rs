@@ -38,25 +38,24 @@ pub(super) fn lines(
     snapshot: &Snapshot,
     targets: &[TargetStatus<'_>],
     columns: usize,
+    purpose: Purpose,
 ) -> Vec<StyledLine> {
-    Table::new(snapshot, targets, columns, Purpose::Status).build(usize::MAX)
-}
-
-/// Like [`lines`], for the live view, which has `rows` lines below the header.
-pub(super) fn live_lines(
-    snapshot: &Snapshot,
-    targets: &[TargetStatus<'_>],
-    columns: usize,
-    rows: usize,
-) -> Vec<StyledLine> {
-    Table::new(snapshot, targets, columns, Purpose::Live).build(rows.saturating_sub(targets.len()))
+    let spare_lines = match purpose {
+        Purpose::Status => usize::MAX,
+        Purpose::Live { rows } => rows.saturating_sub(targets.len()),
+    };
+    let lines = vec![StyledLine::new(); targets.len() + 1];
+    Table { snapshot, targets, columns, purpose, lines }.build(spare_lines)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Purpose {
+pub(super) enum Purpose {
     Status,
-    /// The table follows each check, and gives the age of the latest.
-    Live,
+    /// The table follows each check, and gives the age of the latest. The view has `rows` lines
+    /// below the header.
+    Live {
+        rows: usize,
+    },
 }
 
 /// A table that is built from left to right.
@@ -71,16 +70,6 @@ struct Table<'s> {
 }
 
 impl<'s> Table<'s> {
-    fn new(
-        snapshot: &'s Snapshot,
-        targets: &'s [TargetStatus<'s>],
-        columns: usize,
-        purpose: Purpose,
-    ) -> Table<'s> {
-        let lines = vec![StyledLine::new(); targets.len() + 1];
-        Table { snapshot, targets, columns, purpose, lines }
-    }
-
     /// Builds the table, whose notes may take `spare_lines` further lines.
     fn build(mut self, spare_lines: usize) -> Vec<StyledLine> {
         let Table { snapshot, targets, columns, purpose, .. } = self;
@@ -100,7 +89,7 @@ impl<'s> Table<'s> {
 
         let locations_width = snapshot.agents.len().min(2) * (LOCATION_WIDTH + GAP);
         let needed = AGE_TITLE.len() + GAP + locations_width + reserved;
-        if purpose == Purpose::Live && self.free_width() >= needed {
+        if purpose != Purpose::Status && self.free_width() >= needed {
             self.add_figure(AGE_TITLE, |target| {
                 let at = latest_check_time(target, &index)?;
                 Some(format!("{} ago", format_age(snapshot.now.since(at))))

@@ -699,7 +699,8 @@ fn reasons_are_whole_even_if_the_screen_has_no_line_to_spare() {
     let snapshot = suppressed().snapshot(NOW);
     let targets = snapshot.targets_by_severity();
     for columns in [64, 80, 100, 120] {
-        let lines = table::live_lines(&snapshot, &targets, columns, targets.len());
+        let purpose = table::Purpose::Live { rows: targets.len() };
+        let lines = table::lines(&snapshot, &targets, columns, purpose);
         assert_eq!(lines.len(), 1 + targets.len());
         let mut drawn = String::new();
         for line in &lines {
