@@ -467,9 +467,7 @@ fn diagnose<'s>(
 
     Some(if failing.len() == target.rows.len() {
         Diagnosis::Everywhere(status)
-    } else if healthy.is_empty() {
-        Diagnosis::From(status, site_titles(failing, agents))
-    } else if status == Status::Down && failing.len() > healthy.len() {
+    } else if status == Status::Down && !healthy.is_empty() && failing.len() > healthy.len() {
         Diagnosis::UpOnlyFrom(site_titles(healthy, agents))
     } else {
         Diagnosis::From(status, site_titles(failing, agents))
