@@ -3,7 +3,6 @@
 //! A strip is a time axis that ends now, so time without results shows as such. Only a heartbeat is
 //! different: it has a bar for each run of its job, and a label that says so.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::base::html::{Html, html};
@@ -13,6 +12,7 @@ use crate::manager::board::{OverallStatus, State};
 use crate::manager::evaluate::site::LineState;
 use crate::manager::history::sites::{Bands, SiteReport};
 use crate::manager::history::trends::Bar;
+use crate::manager::view::bars::draw_bars;
 use crate::model::stats::Spans;
 use crate::model::stats::charts::Series;
 use crate::model::wording::{NOT_MEASURED, RunResult, Status};
@@ -250,21 +250,10 @@ pub fn run_strip(runs: &[RunResult], is_unobserved: bool) -> Html {
     )
 }
 
-/// Draws bars `pitch` pixels apart that end at the right edge. Each style is one dashed path, with
-/// a dash for each bar. The style sheet has the dash pattern for each pitch.
+/// Draws bars `pitch` pixels apart that end at the right edge.
 fn paths(styles: &[BarStyle], pitch: usize) -> Html {
-    let mut paths = BTreeMap::<BarStyle, String>::new();
-    let mut x = WIDTH.saturating_sub(pitch * styles.len());
-    for run in styles.chunk_by(|a, b| a == b) {
-        let width = run.len() * pitch;
-        *paths.entry(run[0]).or_default() += &format!("M{x} 10h{width}");
-        x += width;
-    }
-    let mut content = Html::default();
-    for (style, data) in paths {
-        content += html!("<path class=\"{}\" d=\"{}\"/>", style, data);
-    }
-    content
+    let bars = Vec::from_iter(styles.iter().map(Some));
+    draw_bars(&bars, WIDTH.saturating_sub(pitch * styles.len()), pitch)
 }
 
 #[cfg(test)]

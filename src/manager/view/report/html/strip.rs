@@ -1,14 +1,13 @@
 //! The HTML report's bar charts of daily uptime. They use the same colours and bar heights as the
 //! status page.
 
-use std::collections::BTreeMap;
-
 use crate::base::html::{Html, html};
 use crate::base::keyword::words;
 use crate::base::time_zone::Date;
 use crate::base::units::pluralize;
 use crate::manager::history::report::part::Row;
 use crate::manager::history::report::{Report, UnobservedRule};
+use crate::manager::view::bars::draw_bars;
 use crate::model::maintenance::Span;
 
 /// Maximum number of days in a chart of uptime bars. If the period is longer, only the most recent
@@ -125,35 +124,19 @@ impl Calendar {
         html!("<svg role=\"img\" aria-label=\"Day by day\" class=\"axis\">{}</svg>", labels)
     }
 
-    /// Draws a target's daily uptime bars. All bars of one kind share a single SVG path, whose dash
-    /// pattern creates the gaps between days.
+    /// Draws a target's daily uptime bars.
     pub fn strip(&self, row: Row<'_>) -> Html {
-        let mut paths = BTreeMap::<Bar, String>::new();
-        let mut failed_days = 0;
-        let days = self.days.iter().map(|(_, span)| Bar::for_day(row, *span, self.rule));
-        let mut x = 0;
-        for run in days.collect::<Vec<_>>().chunk_by(|a, b| a == b) {
-            let width = run.len() * PITCH;
-            if let Some(bar) = run[0] {
-                *paths.entry(bar).or_default() += &format!("M{x} 10h{width}");
-            }
-            if matches!(run[0], Some(Bar::Outage | Bar::Down | Bar::Off)) {
-                failed_days += run.len();
-            }
-            x += width;
-        }
-
-        let mut content = Html::default();
-        for (bar, data) in paths {
-            content += html!("<path class=\"{}\" d=\"{}\"/>", bar.as_str(), data);
-        }
+        let bars =
+            Vec::from_iter(self.days.iter().map(|(_, span)| Bar::for_day(row, *span, self.rule)));
+        let failed =
+            bars.iter().filter(|bar| matches!(bar, Some(Bar::Outage | Bar::Down | Bar::Off)));
         html!(
             "<svg role=\"img\" aria-label=\"{} with {}\" class=\"strip\" viewBox=\"0 0 {} 20\" \
              preserveAspectRatio=\"none\">{}</svg>",
-            pluralize(failed_days, "day"),
+            pluralize(failed.count(), "day"),
             if row.part.is_shown_as_off { "time off" } else { "downtime" },
             self.positions() * PITCH,
-            content
+            draw_bars(&bars, 0, PITCH)
         )
     }
 }
