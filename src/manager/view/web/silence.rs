@@ -9,15 +9,14 @@ use crate::manager::silences::{Cause, MutePeriod};
 use crate::model::Wall;
 use crate::model::maintenance::{Pattern, any_matches};
 
-/// What a page offers to silence.
-pub struct Offer<'a> {
-    pub heading: &'a str,
-    pub pattern: &'a Pattern,
-    pub has_until_up: bool,
-}
-
 /// Adds the buttons that set a silence, or tells the operator how to get them.
-pub fn add_buttons(page: &mut Page, view: &View, offer: &Offer<'_>) {
+pub fn add_buttons(
+    page: &mut Page,
+    view: &View,
+    heading: &str,
+    pattern: &Pattern,
+    has_until_up: bool,
+) {
     if !can_silence(view) {
         if view.operator.is_some() {
             page.html += html!(
@@ -26,11 +25,11 @@ pub fn add_buttons(page: &mut Page, view: &View, offer: &Offer<'_>) {
         }
         return;
     }
-    let until_up = offer.has_until_up.then(|| element("button data-for=\"up\"", "until up"));
+    let until_up = has_until_up.then(|| element("button data-for=\"up\"", "until up"));
     page.html += html!(
         include_str!("silence.html"),
-        target = offer.pattern,
-        heading = offer.heading,
+        target = pattern,
+        heading = heading,
         until_up = until_up.unwrap_or_default()
     );
 }

@@ -9,7 +9,7 @@ use super::components::{
 };
 use super::page::Page;
 use super::query::Query;
-use super::silence::{self, Offer};
+use super::silence;
 use super::sites::further_notes;
 use super::status_page::HOUR;
 use super::time_range::ChartRange;
@@ -141,11 +141,7 @@ fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus, loss: Option<&
 fn add_silences(page: &mut Page, view: &View, operator: &OperatorView, agent: &AgentStatus) {
     let pattern = site_pattern(&operator.fleet, &agent.name);
     let heading = "Silence this site and its devices";
-    silence::add_buttons(
-        page,
-        view,
-        &Offer { heading, pattern: &pattern, has_until_up: agent.is_lost },
-    );
+    silence::add_buttons(page, view, heading, &pattern, agent.is_lost);
 
     let groups = operator.fleet.groups_of(&agent.name);
     let wider = operator.silences.iter().find(|silence| {

@@ -10,7 +10,7 @@ use super::components::{
 };
 use super::page::Page;
 use super::query::Query;
-use super::silence::{self, Offer};
+use super::silence;
 use super::status_page::{HOUR, needs_attention};
 use super::time_range::ChartRange;
 use super::{ListedTarget, Result, View, latency_chart, not_found, outages};
@@ -56,8 +56,7 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let pattern = Pattern::of_target(status.name);
     if !status.has_alerts_off {
         let has_until_up = !status.state.responds();
-        let offer = Offer { heading: "Silence", pattern: &pattern, has_until_up };
-        silence::add_buttons(&mut page, view, &offer);
+        silence::add_buttons(&mut page, view, "Silence", &pattern, has_until_up);
     }
     silence::add_current(&mut page, view, &[pattern], silence::covering(view, &status));
 
