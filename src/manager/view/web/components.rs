@@ -129,7 +129,7 @@ pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> Html {
 /// Describes a heartbeat's last run and when the next one is due. Empty for any other target.
 fn describe_runs(view: &View, status: &TargetStatus<'_>) -> Html {
     let Some(row) = status.rows.first() else { return Html::default() };
-    let time = |at| time_element(at, view.now, &view.zone);
+    let time = |at| view.format_time(at);
     let last =
         row.last_run.map(|run| html!("last run {} {}", time(run.at), RunResult::of(run).as_str()));
     let next = row.next_due.map(|due| {

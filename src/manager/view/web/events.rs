@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::components::{describe_cause, list_item, site_link, target_link, time_element};
+use super::components::{describe_cause, list_item, site_link, target_link};
 use super::{View, sites};
 use crate::base::html::Html;
 use crate::base::sort::CompactSort;
@@ -116,5 +116,5 @@ fn item(view: &View, ended: &Ended<'_>) -> Html {
     if let Some(site) = view.site_of(name).filter(|_| !is_site) {
         text += &format!(" · at {site}");
     }
-    list_item(StateClass::Up, link, time_element(began, view.now, &view.zone), text)
+    list_item(StateClass::Up, link, view.format_time(began), text)
 }

@@ -1,7 +1,6 @@
 //! The controls that set and lift silences, and the text that says when a silence ends.
 
 use super::View;
-use super::components::time_element;
 use super::page::Page;
 use crate::base::html::{Html, element, html};
 use crate::manager::board::{State, TargetStatus};
@@ -98,7 +97,7 @@ fn row_link(view: &View, status: &TargetStatus<'_>, duration: &str, label: &str)
 
 /// Formats a period such as `until 14:00 CET`, with its start if that is still to come.
 fn describe_period(view: &View, silence: &MutePeriod) -> Html {
-    let time = |at: Wall| time_element(at, view.now, &view.zone);
+    let time = |at: Wall| view.format_time(at);
     let end = if silence.until_up { html!("up again") } else { time(silence.until) };
     if silence.from > view.now {
         return html!("from {} until {}", time(silence.from), end);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::chart_range::{add_chart, default_range};
 use super::components::{
     format_elapsed_coarse, format_uptime, format_window, latency_tile, link, list_item,
-    list_or_message, tile, time_element, uptime_tiles,
+    list_or_message, tile, uptime_tiles,
 };
 use super::page::Page;
 use super::query::Query;
@@ -239,8 +239,7 @@ fn incident_list(view: &View, site: &SiteReport, incidents: &[SiteIncident<'_>])
     for incident in incidents.iter().rev().take(INCIDENTS_MAX) {
         let is_outage = matches!(incident.kind, IncidentKind::Outage(_));
         let class = if is_outage { StateClass::Down } else { StateClass::Slow };
-        let start =
-            element("a class=\"marker\"", time_element(incident.from, view.now, &view.zone));
+        let start = element("a class=\"marker\"", view.format_time(incident.from));
         let mut length = format_spaced_length(millis(incident.length));
         if incident.until.is_none() {
             length += ", ongoing";
@@ -284,7 +283,7 @@ fn address_history(view: &View, site: &SiteReport) -> Html {
                 changes.push(format!("{label} {} → {}", address_text(old), address_text(new)));
             }
         }
-        let time = time_element(after.at, view.now, &view.zone);
+        let time = view.format_time(after.at);
         lines.push(html!("{} <i>{}</i>", time, changes.join(", ")));
     }
     if lines.is_empty() {

@@ -6,7 +6,7 @@ use std::collections::HashMap;
 
 use super::View;
 use super::components::{
-    TEXT_LEN_MAX, Table, format_uptime, format_window, list_item, optional, site_link, time_element,
+    TEXT_LEN_MAX, Table, format_uptime, format_window, list_item, optional, site_link,
 };
 use super::outages::RECENT;
 use super::page::Page;
@@ -182,9 +182,9 @@ fn describe_trouble(view: &View, row: &SiteRow<'_>) -> Html {
             LossPlace::Line if agent.line.quality.gateway().is_some() => " beyond the router",
             LossPlace::Line | LossPlace::ManagerPath => "",
         };
-        let since = time_element(period.from, view.now, &view.zone);
+        let since = view.format_time(period.from);
         let when = match good_since(agent) {
-            Some(end) => html!("from {} to {}", since, time_element(end, view.now, &view.zone)),
+            Some(end) => html!("from {} to {}", since, view.format_time(end)),
             None => html!("since {}", since),
         };
         parts.push(html!("{}{} {}", period.condition.symptom.name(), place, when));
@@ -196,7 +196,7 @@ fn describe_trouble(view: &View, row: &SiteRow<'_>) -> Html {
         parts.extend(current_loss(agent).map(Html::text));
     }
     for incident in row.incidents.iter().filter(|incident| incident.is_ongoing_loss()) {
-        let since = time_element(incident.from, view.now, &view.zone);
+        let since = view.format_time(incident.from);
         parts.push(html!("{}, since {}", incident.describe(), since));
     }
     let ended = row.incidents.iter().filter(|incident| incident.until.is_some());
@@ -216,7 +216,7 @@ fn describe_trouble(view: &View, row: &SiteRow<'_>) -> Html {
             which,
             worst.kind.label(),
             format_spaced_length(millis(worst.affected_for())),
-            time_element(worst.from, view.now, &view.zone),
+            view.format_time(worst.from),
             extent.unwrap_or_default()
         ));
     }
@@ -270,7 +270,7 @@ fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> Html {
         class = StateClass::Down;
     }
     let name = site_link(view, &site.name, "marker", leading_site(&site.title));
-    list_item(class, name, time_element(outage.from, view.now, &view.zone), text)
+    list_item(class, name, view.format_time(outage.from), text)
 }
 
 /// Returns whether `change`, which is a recovery, is about an agent whose problem overlapped one of

@@ -6,7 +6,7 @@ use super::chart_range::{add_chart, default_range};
 use super::components::{
     TEXT_LEN_MAX, Table, UptimeSummary, describe_cause, describe_excuse, format_elapsed,
     format_elapsed_coarse, format_uptime, format_window, latency_tile, list_item, list_or_message,
-    notes_html, optional, seen_by, table_head, tile, time_element, uptime_tiles,
+    notes_html, optional, seen_by, table_head, tile, uptime_tiles,
 };
 use super::page::Page;
 use super::query::Query;
@@ -175,7 +175,7 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5
 /// Formats the tiles of a heartbeat's last and next run. Each is empty if its time is unknown.
 fn run_tiles(view: &View, status: &TargetStatus<'_>) -> [Html; 2] {
     let Some(row) = status.rows.first() else { return Default::default() };
-    let time = |at| time_element(at, view.now, &view.zone);
+    let time = |at| view.format_time(at);
     let last = row.last_run.map(|run| tile("Last run", time(run.at), RunResult::of(run).as_str()));
     let next = row.next_due.map(|due| {
         let note = if due > view.now {
@@ -269,7 +269,7 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html 
         notes.extend(seen_by(&Vec::from_iter(sites), status.rows.len()));
     }
 
-    let start = element("a class=\"marker\"", time_element(outage.from, view.now, &view.zone));
+    let start = element("a class=\"marker\"", view.format_time(outage.from));
     let duration = format_spaced_length(outage.ms + outage.unreachable_ms + outage.unmeasured_ms);
     list_item(StateClass::of(state), start, element("time", duration), notes.join(", "))
 }

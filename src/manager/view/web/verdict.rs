@@ -2,7 +2,7 @@
 
 use super::components::{
     Table, UptimeSummary, format_elapsed_coarse, format_uptime, format_window, site_link,
-    target_link, time_element,
+    target_link,
 };
 use super::page::Page;
 use super::query::Query;
@@ -237,7 +237,7 @@ fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
         let recovery = describe_recovery(agent, view.now, format_elapsed_coarse);
         let mut facts = vec![Html::text(recovery.unwrap_or_else(|| facts.join(", now with ")))];
         if let (SiteProblem::Unstable(_), Some(instability)) = (problem, agent.instability) {
-            let time = time_element(instability.last_failed_at, view.now, &view.zone);
+            let time = view.format_time(instability.last_failed_at);
             facts.push(html!("last failed at {}", time));
         }
         facts.extend(agent.describe_muting().map(Html::text));

@@ -8,7 +8,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
-use super::components::UptimeSummary;
+use super::components::{UptimeSummary, time_element};
 use super::own_sites::lines_of_group;
 use super::page::Parts;
 use super::public_names::DisplayNames;
@@ -16,6 +16,7 @@ use super::query::Query;
 use super::strip::Scale;
 use super::time_range::ChartRange;
 use super::{Result, Web, bad_request, history_unread, not_found};
+use crate::base::html::Html;
 use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
 use crate::fleet::{Fleet, FleetTarget, Selection};
@@ -199,6 +200,11 @@ impl View {
             reading: Arc::clone(&web.reading),
             pages: Mutex::default(),
         }
+    }
+
+    /// Formats a time in the page's zone, as [`time_element`] does.
+    pub fn format_time(&self, at: Wall) -> Html {
+        time_element(at, self.now, &self.zone)
     }
 
     pub fn title(&self) -> &str {
