@@ -345,8 +345,8 @@ impl<'a> TargetStatus<'a> {
     }
 
     /// Combines the per-agent statuses of one target, or returns `None` if there are none.
-    pub fn from_rows(rows: impl Iterator<Item = &'a RowStatus>) -> Option<TargetStatus<'a>> {
-        let rows: Vec<&RowStatus> = rows.collect();
+    pub fn from_rows(rows: &'a [RowStatus]) -> Option<TargetStatus<'a>> {
+        let rows = Vec::from_iter(rows);
         let RowStatus { target, address, overall, .. } = rows.first()?;
         let latest_row =
             rows.iter().filter(|row| row.state == overall.state).max_by_key(|row| row.at);
@@ -836,7 +836,7 @@ impl Snapshot {
     /// first.
     pub fn targets_by_severity(&self) -> Vec<TargetStatus<'_>> {
         let targets = self.rows.chunk_by(|a, b| a.target == b.target);
-        targets.filter_map(|rows| TargetStatus::from_rows(rows.iter())).collect()
+        targets.filter_map(TargetStatus::from_rows).collect()
     }
 
     /// Returns the targets whose details are in this snapshot, sorted by name.

@@ -60,7 +60,7 @@ pub fn target(web: &Web, view: &View, request: &Request) -> Result {
         view.find_with_rows(request.path.trim_start_matches("/api/v1/targets/"))?;
     let name = &shown.first().ok_or_else(not_found)?.target;
     let rows = web.core.board().measured_rows_of(name, view.now);
-    let status = TargetStatus::from_rows(rows.iter()).ok_or_else(not_found)?;
+    let status = TargetStatus::from_rows(&rows).ok_or_else(not_found)?;
     let trend_data = web.trends.lock_data();
     let past = &trend_data.past;
     let everything = Selection::default();
@@ -209,7 +209,7 @@ pub fn badge(view: &View, request: &Request) -> Result {
     // its real name too, so that embedded badges keep working. This leaks nothing, because a client
     // that sends the real name already knows the address.
     let (rows, _) = view.find_with_rows(view.public_name(name).map_or(name, Name::as_str))?;
-    let status = TargetStatus::from_rows(rows.iter()).ok_or_else(not_found)?;
+    let status = TargetStatus::from_rows(&rows).ok_or_else(not_found)?;
 
     let svg = match kind {
         "state" if status.state.is_unmeasured() => {

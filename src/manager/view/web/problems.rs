@@ -42,7 +42,7 @@ pub fn describe(view: &View, mut problems: Vec<&ListedTarget>, in_headline: Opti
     }
 
     let rows = view.rows(&problems);
-    let statuses = rows.iter().filter_map(|rows| TargetStatus::from_rows(rows.iter()));
+    let statuses = rows.iter().filter_map(|rows| TargetStatus::from_rows(rows));
     let (compared, single): (Vec<_>, Vec<_>) =
         statuses.partition(|status| status.rows.len() > 1 && !view.agents.is_empty());
     let lines: Html = single.iter().map(|status| problem_line(view, status, in_headline)).collect();
@@ -66,7 +66,7 @@ pub fn describe_certificates(view: &View) -> Html {
 
     let mut out = Html::default();
     for rows in view.rows(described) {
-        let Some(status) = TargetStatus::from_rows(rows.iter()) else { continue };
+        let Some(status) = TargetStatus::from_rows(&rows) else { continue };
         let mut facts = certificate_remarks(&status, view.now, &view.zone);
         // After a restart, the warning may be known before the certificate is.
         if facts.is_empty() {

@@ -165,7 +165,7 @@ fn target_rows<'v>(
 ) -> Vec<TargetRow<'v>> {
     let mut rows = Vec::new();
     for (target, agent_rows) in targets.iter().zip(agent_rows) {
-        if let Some(status) = TargetStatus::from_rows(agent_rows.iter()) {
+        if let Some(status) = TargetStatus::from_rows(agent_rows) {
             rows.push(TargetRow { status, target });
         }
     }

@@ -39,7 +39,7 @@ const UNCOUNTED_MIN: Duration = Duration::from_secs(60);
 /// Fails with status 404 if the view has no such target.
 pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let (rows, target) = view.find_with_rows(name)?;
-    let status = TargetStatus::from_rows(rows.iter()).ok_or_else(not_found)?;
+    let status = TargetStatus::from_rows(&rows).ok_or_else(not_found)?;
     let mut outages = recent_outages(view, &status);
     let shows_year = query.range == Some(ChartRange::Year);
     if shows_year {
