@@ -63,7 +63,7 @@ fn with_failure(news: &str, rows: &[&LiveRow], audience: &Selection) -> String {
 /// the agents of `audience` are led.
 fn visible_certificate(rows: &Rows, target: TargetNo, audience: &Selection) -> Option<Certificate> {
     let mut certificate = rows.certificate(target)?.clone();
-    let all: Vec<&LiveRow> = rows.layout().rows_of(target).map(|row| &rows[row]).collect();
+    let all = Vec::from_iter(rows.views_of(target));
     let mut seen = readable(&all, audience).into_iter().flat_map(|row| &row.certificate);
     if !seen.any(|own| own.redirect == certificate.redirect) {
         certificate.redirect = None;
@@ -195,9 +195,9 @@ fn describe_closure(board: &Board, subject: &Subject, name: &str, names: Names<'
             for (is_responding, words) in
                 [(Some(true), "reachable"), (Some(false), "still down"), (None, unknown)]
             {
-                let agreeing = board.rows_named(subject.name()).filter(|row| {
-                    rows.timelines().row(*row).state().is_responding() == is_responding
-                });
+                let agreeing = board
+                    .rows_named(subject.name())
+                    .filter(|row| rows.timeline(*row).state().is_responding() == is_responding);
                 if let Some(sites) = names.list_sites(agreeing.map(|row| &rows[row].agent)) {
                     views.push(format!("{words} from {sites}"));
                 }
@@ -482,7 +482,7 @@ fn describe_target(
     }
     match change.is.condition {
         Condition::Down if is_between_outages(board, change) => {
-            let all = board.rows.layout().rows_of(target).map(|row| &board.rows[row]);
+            let all = board.rows.views_of(target);
             with_failure(&format!("{name} down repeatedly"), &Vec::from_iter(all), names.audience)
                 + "; it responds at the moment"
         }
@@ -560,11 +560,11 @@ fn describe_series_of_losses(
 /// Returns for how long the site of `agent` failed to reach `target` during its `loss`, as far as the
 /// timelines reach back. Unlike the gate's sum, this includes any part of a failure that had another cause.
 fn time_without(rows: &Rows, target: TargetNo, agent: &Name, loss: Span) -> Duration {
-    let Some(row) = rows.layout().rows_of(target).find(|row| rows[*row].agent == *agent) else {
+    let Some(row) = rows.of_target(target).find(|row| rows[*row].agent == *agent) else {
         return Duration::ZERO;
     };
-    let changes = &rows.timelines().row(row).changes;
-    let reached = lost_target::reached(&rows.timelines().target(target).changes);
+    let changes = &rows.timeline(row).changes;
+    let reached = lost_target::reached(&rows.target_timeline(target).changes);
     let losses = lost_target::losses(lost_target::failures(changes), &reached);
     lost_target::whole_failures(changes, &losses).within(loss).map(Span::length).sum()
 }
@@ -600,7 +600,7 @@ fn describe_failing_sites(board: &Board, target: TargetNo, names: Names<'_>) -> 
 /// Returns a suffix that names the site of a grouped target, if only one agent probes it.
 fn describe_site_of(board: &Board, target: TargetNo, names: Names<'_>) -> Option<String> {
     board.rows.name_and_group(target).1.filter(|_| names.is_log() || !has_one_site(board))?;
-    let agents = board.rows.layout().rows_of(target).map(|row| &board.rows[row].agent);
+    let agents = board.rows.views_of(target).map(|row| &row.agent);
     let [site] = names.sites(agents)[..] else { return None };
     Some(format!(", as seen from {site}"))
 }
@@ -616,9 +616,8 @@ fn describe_unaffected(
     let rows = &board.rows;
     let span = outage.previous_span();
     let unaffected = rows
-        .layout()
-        .rows_of(target)
-        .filter(|row| lost_target::reached(&rows.timelines().row(*row).changes).covers(span));
+        .of_target(target)
+        .filter(|row| lost_target::reached(&rows.timeline(*row).changes).covers(span));
     let sites = names.list_sites(unaffected.map(|row| &rows[row].agent))?;
     Some(format!(", but kept answering {sites}"))
 }

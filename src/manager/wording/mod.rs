@@ -241,9 +241,9 @@ impl BoardView<'_> {
         let hides_cause = announced == Condition::Down
             && rows.target_timeline(target).state() == State::Unreachable;
         let mut views = Vec::new();
-        for row_no in rows.layout().rows_of(target) {
+        for row_no in rows.of_target(target) {
             let row = &rows[row_no];
-            let state = match rows.timelines().row(row_no).state() {
+            let state = match rows.timeline(row_no).state() {
                 State::Unreachable if hides_cause => State::Down,
                 state => state,
             };

@@ -185,7 +185,7 @@ impl SiteText<'_> {
     /// Returns the targets that are configured to test the site's line.
     pub fn anchors(&self) -> Vec<&str> {
         let rows = &self.board.rows;
-        let anchors = rows.layout().anchors[self.agent].iter();
+        let anchors = rows.anchors(self.agent).iter();
         self.names.targets(anchors.map(|row| &rows[*row].target.name))
     }
 

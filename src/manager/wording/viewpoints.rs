@@ -15,7 +15,7 @@ pub(super) fn describe_viewpoints(
     names: Names<'_>,
 ) -> String {
     let agents = names.sites(rows.iter().map(|row| &row.agent));
-    let total = board.rows.layout().rows_of(target).len();
+    let total = board.rows.of_target(target).len();
     match rows.len() {
         // The target's state has changed again, but that has not been announced yet.
         0 => String::new(),

@@ -171,7 +171,7 @@ fn of_subject(view: &BoardView<'_>, subject: &Subject, verdict: Verdict) -> Vec<
 
 /// Returns the problems of each site that has lost `target`, or keeps doing so.
 fn of_lost_target(view: &BoardView<'_>, target: &Name) -> Vec<OpenProblem> {
-    let Some(index) = view.board.rows.layout().target_index(target) else { return Vec::new() };
+    let Some(index) = view.board.rows.find_target(target) else { return Vec::new() };
     let subject = Subject::Locations(target.clone());
     let mut problems = Vec::new();
     for agent in view.board.targets[index].partial_outage.sites.by_agent.keys() {
