@@ -9,7 +9,7 @@ use std::borrow::Borrow;
 use std::time::Duration;
 
 use super::site::SiteText;
-use super::style::{duration_suffix, has_one_site};
+use super::style::{describe_period, duration_suffix, has_one_site};
 use super::viewpoints::describe_viewpoints;
 use super::wrong_answers::describe_wrong_answers;
 use crate::base::text::{Join, format_list, with_cause};
@@ -113,7 +113,7 @@ pub(super) fn describe_change(
         Some(SubjectIndex::PartialOutage(target)) if change.is_past() => {
             let sites =
                 format_list(&sites_of_past_loss(board, target, change, names), MAX_LISTED_NAMES);
-            let period = zone.local(change.was.since).through(zone.local(change.is.since));
+            let period = describe_period(change, zone);
             let length = names.length(change.counted());
             format!(
                 "{sites} could not reach {name} from {period} ({length}), although others could"
@@ -630,7 +630,7 @@ fn describe_past_outage(
     names: Names<'_>,
     zone: &Zone,
 ) -> String {
-    let period = zone.local(change.was.since).through(zone.local(change.is.since));
+    let period = describe_period(change, zone);
     let by_clock = length_by_clock(board, change, names);
     let omits_gaps = change.uncounted_ms > 0 && by_clock.is_none();
     let mut duration = by_clock.unwrap_or(names.length(change.lasted().unwrap_or_default()));

@@ -6,7 +6,7 @@
 use super::change::is_between_outages;
 use super::site::{Cause, SiteText, join_causes};
 use super::site_episode::{Remainder, describe_extents, noun};
-use super::style::{has_one_site, spaced_latency};
+use super::style::{describe_period, has_one_site, spaced_latency};
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
 use crate::manager::evaluate::site::{SiteCause, SiteOutage};
@@ -26,7 +26,7 @@ impl SiteText<'_> {
             _ => self.outage_clauses(),
         };
         if change.is_past() {
-            let period = zone.local(change.was.since).through(zone.local(change.is.since));
+            let period = describe_period(change, zone);
             clauses.push(format!("from {period}"));
         }
         clauses.join("; ")

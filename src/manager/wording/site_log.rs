@@ -1,7 +1,7 @@
 //! The log's lines about sites. People filter on them, so their wording must not change.
 
 use super::site::{Cause, SiteText, join_causes};
-use super::style::duration_suffix;
+use super::style::{describe_period, duration_suffix};
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_incident_length, format_latency};
@@ -82,10 +82,7 @@ impl SiteText<'_> {
                 self.describe_outages(&outages).unwrap_or(format!("{site} was down for {length}"))
             }
         };
-        format!(
-            "{text}, from {}",
-            zone.local(change.was.since).through(zone.local(change.is.since))
-        )
+        format!("{text}, from {}", describe_period(change, zone))
     }
 
     /// Describes the start or the end of a degraded period or a backup period.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::base::time_zone::Zone;
 use crate::base::units::{format_incident_length, format_latency, format_spaced_length, millis};
 use crate::manager::board::{Board, Names};
 use crate::model::alert::{Change, Condition};
@@ -61,6 +62,11 @@ pub(super) fn duration_suffix(change: &Change, names: Names<'_>) -> String {
         }
         _ => format!(" after {lasted}"),
     }
+}
+
+/// Formats the period in which the condition before `change` lasted.
+pub(super) fn describe_period(change: &Change, zone: &Zone) -> String {
+    zone.local(change.was.since).through(zone.local(change.is.since))
 }
 
 /// Formats a latency as in `290 ms`.
