@@ -12,7 +12,7 @@ use crate::manager::board::{
 };
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
-    LineState, NO_ROUTE, SiteOutage, SiteTimeline, describe_evidence, describe_trace,
+    CurrentLine, LineState, NO_ROUTE, SiteOutage, SiteTimeline, describe_evidence, describe_trace,
     group_by_cause, trace_during,
 };
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
@@ -66,6 +66,10 @@ impl SiteText<'_> {
 
     pub fn live(&self) -> &LiveAgent {
         &self.board.agents[self.agent]
+    }
+
+    pub fn line(&self) -> CurrentLine {
+        self.board.agents.line(self.agent, self.now)
     }
 
     fn timeline(&self) -> &SiteTimeline {
@@ -239,7 +243,7 @@ impl SiteText<'_> {
             }
             // A lasting change ends the symptom too, by becoming usual.
             if self.condition().is_some_and(|condition| condition.symptom == Symptom::Latency) {
-                let latency = self.board.agents.line(self.agent, self.now).quality.latency();
+                let latency = self.line().quality.latency();
                 details.extend(
                     latency.map(|it| format!("the latency is now {}", spaced_latency(it.p50_us))),
                 );
@@ -250,7 +254,7 @@ impl SiteText<'_> {
             return details;
         }
 
-        let line = self.board.agents.line(self.agent, self.now);
+        let line = self.line();
         let mut addresses = Vec::new();
         addresses.extend(line.public_address.map(|ip| format!("public address {ip}")));
         addresses.extend(line.provider.map(|ip| format!("provider's router {ip}")));

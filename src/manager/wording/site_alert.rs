@@ -247,7 +247,7 @@ impl SiteText<'_> {
             (Some(Grade::Mild), Some(Grade::Severe)) => "poor, and has become worse",
             _ => "poor",
         };
-        let line = self.board.agents.line(self.agent, self.now);
+        let line = self.line();
         let figures = describe_extents(line.extents()).unwrap_or_default();
         let mut clauses = vec![with_cause(&format!("{part} is {state}"), &figures)];
         clauses.extend(

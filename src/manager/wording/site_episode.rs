@@ -84,7 +84,7 @@ impl SiteText<'_> {
 
     /// Returns the worst trouble that outlasts this recovery, if any.
     pub fn remainder(&self) -> Option<Remainder> {
-        let line = self.board.agents.line(self.agent, self.now);
+        let line = self.line();
         if let Some(place) = self.poor_place() {
             let mut state = "is still poor".to_string();
             state.extend(describe_extents(line.extents()).map(|figures| format!(": {figures}")));

@@ -103,7 +103,7 @@ impl SiteText<'_> {
     }
 
     fn describe_degraded(&self, part: &str) -> String {
-        let line = self.board.agents.line(self.agent, self.now);
+        let line = self.line();
         let state = match self.change.grades() {
             (Some(Grade::Severe), Some(Grade::Mild)) => "has improved, but is still degraded",
             _ => "is degraded",
