@@ -61,7 +61,7 @@ pub struct AddOutcome {
     /// Lines that name the columns, values and lines of a list that were not used.
     pub(super) ignored: Vec<String>,
     /// The names of the new heartbeat targets.
-    pub(super) heartbeats: Vec<Name>,
+    pub heartbeats: Vec<Name>,
     /// The new targets that each note is about, by its text, in which `{}` stands for them.
     notes: BTreeMap<String, Vec<String>>,
     /// Lines that say who probes the new targets, and that warn about their settings.

@@ -12,9 +12,9 @@ use crate::base::time_zone::Zone;
 use crate::base::units::Host;
 use crate::fleet::{Fleet, FleetAgent, KeyRule, Placements, parse_fleet};
 use crate::manager::command::add::{AddOutcome, add_typed, first_results};
-use crate::manager::command::editor::{FleetEditor, heartbeat_names};
+use crate::manager::command::editor::FleetEditor;
 use crate::manager::fleet_file;
-use crate::model::{Name, network_of};
+use crate::model::network_of;
 
 /// The fleet file of a new installation.
 const EXAMPLE: &str = r#"{"defaults": {"interval": "10s"},
@@ -30,12 +30,6 @@ pub(super) fn is_example(fleet: &Fleet, zone: Option<&Zone>) -> bool {
     fleet.to_json() == example.to_json()
 }
 
-/// What [`set_up`] has added.
-pub(super) struct Added {
-    outcome: AddOutcome,
-    heartbeats: Vec<Name>,
-}
-
 /// Adds the requested targets, and returns the outcome if there are any. A new installation gets the
 /// machine's `zone`, and loses its example to them.
 pub(super) fn set_up(
@@ -43,7 +37,7 @@ pub(super) fn set_up(
     request: &Request,
     placements: &Placements,
     zone: Option<&Zone>,
-) -> Result<Option<Added>> {
+) -> Result<Option<AddOutcome>> {
     if is_example(fleet, zone) {
         // UTC is the default. `install.sh` relies on that to leave an existing file alone.
         fleet.zone = zone.filter(|zone| zone.name() != Zone::default().name()).cloned();
@@ -54,18 +48,17 @@ pub(super) fn set_up(
     if !request.has_targets() {
         return Ok(None);
     }
-    let first_new = fleet.targets.len();
     let mut outcome = add_typed(fleet, &request.targets, None)?;
     outcome.added.extend(offer::add(fleet, &request.accepted)?.into_iter().map(str::to_string));
     outcome.describe_new_targets(fleet, placements);
-    Ok(Some(Added { outcome, heartbeats: heartbeat_names(&fleet.targets[first_new..]) }))
+    Ok(Some(outcome))
 }
 
 /// Prints what the running manager monitors, and what was `added`.
-pub(super) fn print_summary(editor: &FleetEditor<'_>, added: Option<&Added>) -> Result<()> {
+pub(super) fn print_summary(editor: &FleetEditor<'_>, added: Option<&AddOutcome>) -> Result<()> {
     print(&editor.reload().unwrap_or_else(|error| format!("warning: {error}")));
-    if let Some(Added { outcome, heartbeats }) = added {
-        print(&format!("targets: {outcome}\n{}", editor.heartbeat_urls(heartbeats)?));
+    if let Some(outcome) = added {
+        print(&format!("targets: {outcome}\n{}", editor.heartbeat_urls(&outcome.heartbeats)?));
         if io::stdout().is_terminal() && io::stdin().is_terminal() {
             print(&first_results(editor, outcome));
         }
