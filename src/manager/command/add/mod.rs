@@ -74,10 +74,6 @@ The exit code is 1 if a line can't be parsed.",
 
 /// Runs the `add` command, which adds the targets from the command line or stdin to the fleet file.
 /// Creates the file if necessary, and makes the running manager reload it.
-pub fn add(args: &Args) -> Result<String, EarlyExit> {
-    run(args, &FleetEditor::open_or_create(args)?)
-}
-
 pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, EarlyExit> {
     let group = args.parsed("--group", str::parse::<Name>)?;
     let settings = Setting::parse_all(&args.all("--set").collect::<Vec<_>>())?;

@@ -58,10 +58,6 @@ pub const REMOVE: Program = Program {
 
 /// Runs the `remove` command, which removes the matching entries from the fleet file. Their history
 /// is kept unless `--with-data` is given.
-pub fn remove(args: &Args) -> Result<String, EarlyExit> {
-    run(args, &FleetEditor::open(args)?)
-}
-
 pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, EarlyExit> {
     if args.positionals().is_empty() {
         return Err(EarlyExit::Usage("PATTERN is missing".into()));
