@@ -56,14 +56,6 @@ struct HostAgent {
 }
 
 impl Menu<'_> {
-    /// Offers a waiting agent to a fleet that has none, unless a script has chosen item 3.
-    pub(super) fn offer_agent_before_results(&self, console: &mut Console<'_>) -> io::Result<()> {
-        if !self.confirms {
-            return Ok(());
-        }
-        self.add_agent_to_current_file(console, Occasion::Results)
-    }
-
     /// Like [`Menu::add_host_agent`], for the file that the manager uses already.
     pub(super) fn add_agent_to_current_file(
         &self,

@@ -114,7 +114,10 @@ impl Menu<'_> {
                 None | Some("4") => return Ok(()),
                 Some("2") if is_loaded => self.edit(console)?,
                 Some("3") if is_loaded => {
-                    self.offer_agent_before_results(console)?;
+                    // A fleet without agents is offered a waiting one, unless a script has chosen this item.
+                    if self.confirms {
+                        self.add_agent_to_current_file(console, host_agent::Occasion::Results)?;
+                    }
                     if console.chosen_item.is_none() {
                         self.show_results(console);
                     }
