@@ -81,6 +81,11 @@ pub fn has_key(settings: &[Setting], key: &str) -> bool {
     settings.iter().any(|setting| setting.key == key)
 }
 
+/// Returns whether any of `keys` is set to a value that isn't empty.
+pub fn has_value(settings: &[Setting], keys: &[&str]) -> bool {
+    settings.iter().any(|setting| keys.contains(&setting.key.as_str()) && !setting.value.is_empty())
+}
+
 /// Returns a copy of `entry` with `settings` applied.
 pub fn with_settings<T: Entry>(entry: &T, settings: &[Setting]) -> Result<T, String> {
     Draft::of(entry).into_entry(settings)

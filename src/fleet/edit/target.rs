@@ -2,7 +2,7 @@
 //! URL, and the options of a preset need no `script.` in front.
 
 use super::draft::{Draft, is_json, table_key};
-use super::{Setting, has_key};
+use super::{Setting, has_key, has_value};
 use crate::base::json::quote;
 use crate::config::script::{Exchange, FleetScript, TlsMode};
 use crate::fleet::target_address::parse_typed_address;
@@ -53,8 +53,8 @@ impl Fleet {
 
         if let Some(text) = address {
             draft.set_address(target, text).map_err(|error| format!("address: {error}"))?;
-        } else if ["heartbeat", "cron"].iter().any(|key| has_value(&own, key)) {
-            draft.clear_address(has_value(&own, "cron"));
+        } else if has_value(&own, &["heartbeat", "cron"]) {
+            draft.clear_address(has_value(&own, &["cron"]));
         }
         draft.own.apply::<FleetTarget>(&own, &preset_keys)?;
         let mut edited = draft.finish(&options)?;
@@ -68,10 +68,6 @@ impl Fleet {
         }
         Ok(edited)
     }
-}
-
-fn has_value(settings: &[Setting], key: &str) -> bool {
-    settings.iter().any(|setting| setting.key == key && !setting.value.is_empty())
 }
 
 /// A target that is being edited.
@@ -161,7 +157,7 @@ impl TargetDraft {
     fn finish(mut self, options: &[Setting]) -> Result<FleetTarget, String> {
         let needs_preset = options.iter().find(|option| !option.value.is_empty());
         if let (None, Some(option)) = (&self.preset, needs_preset) {
-            if !has_value(options, PRESET) {
+            if !has_value(options, &[PRESET]) {
                 return Err(format!(
                     "{}: this key requires a preset; set address to a URL, or add script=https",
                     table_key(&option.key)

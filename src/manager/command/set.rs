@@ -10,7 +10,7 @@ use crate::base::text::limit_lines;
 use crate::base::units::pluralize;
 use crate::config::PATTERNS_MAX;
 use crate::fleet::Fleet;
-use crate::fleet::edit::{Change, Section, Selector, Setting, SettingRow, has_key};
+use crate::fleet::edit::{Change, Section, Selector, Setting, SettingRow, has_key, has_value};
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
 use crate::manager::command::editor::{Edited, FleetEditor, JSON, escaped_lines};
 use crate::manager::command::secret_file;
@@ -128,7 +128,7 @@ pub(super) fn apply(
 ) -> Result<Edited<SetOutcome>> {
     let settings = &secret_file::move_secrets(editor, &select, &with_implied(settings))?;
     let lacks_format =
-        has_value(settings, ["webhook", "webhook_file"]) && !has_key(settings, "body");
+        has_value(settings, &["webhook", "webhook_file"]) && !has_key(settings, "body");
     let is_rename = has_key(settings, "name");
     let token = secret_file::NewToken::create(editor, &select, settings)?;
     let edited = editor.edit(|fleet| {
@@ -222,17 +222,13 @@ fn title_hint(fleet: &Fleet, entry: &Selector, settings: &[Setting]) -> String {
     }
 }
 
-fn has_value(settings: &[Setting], keys: [&str; 2]) -> bool {
-    settings.iter().any(|it| keys.contains(&it.key.as_str()) && !it.value.is_empty())
-}
-
 /// If `settings` replace a webhook with another method, also resets the keys that an earlier edit
 /// may have written without being asked.
 fn with_implied(settings: &[Setting]) -> Vec<Setting> {
     let mut all = settings.to_vec();
     let resets_url =
         ["webhook", "webhook_file"].iter().any(|key| settings.contains(&Setting::new(key, "")));
-    if resets_url && has_value(settings, ["smtp", "run"]) {
+    if resets_url && has_value(settings, &["smtp", "run"]) {
         for key in ["webhook_file", "body"] {
             if !has_key(settings, key) {
                 all.push(Setting::new(key, ""));
