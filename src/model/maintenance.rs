@@ -42,6 +42,11 @@ impl Pattern {
         Pattern(name.as_str().into())
     }
 
+    /// Parses those of `words` that are patterns, and skips the others.
+    pub fn among(words: &[impl AsRef<str>]) -> Vec<Pattern> {
+        words.iter().filter_map(|word| word.as_ref().parse().ok()).collect()
+    }
+
     /// Returns the pattern that matches only the group `name`.
     pub fn of_group(name: &Name) -> Pattern {
         Pattern(format!("{GROUP}{name}").into())

@@ -93,7 +93,7 @@ impl Fleet {
     /// Takes the agents among `entries` out of the groups that `words` have emptied, so that even a
     /// group's last agent can go. If that took two edits, it would get other targets in between.
     fn release_agents(&mut self, words: &[String], entries: &[Selector]) {
-        let patterns: Vec<Pattern> = words.iter().filter_map(|word| word.parse().ok()).collect();
+        let patterns = Pattern::among(words);
         for group in &mut self.groups {
             if selects_group(&patterns, &group.name) {
                 group

@@ -105,7 +105,7 @@ fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<
         .cloned()
         .partition(|text| has_data.contains(&text.as_str()) && !is_in_fleet(fleet, text));
     let removed = fleet.remove(&current)?;
-    let patterns: Vec<Pattern> = current.iter().filter_map(|text| text.parse().ok()).collect();
+    let patterns = Pattern::among(&current);
     let subscribers = leftovers::subscribers(fleet, &patterns);
     let others = fleet.remove_groups(&patterns);
     let warning = leftovers::describe_remaining(fleet, subscribers);
@@ -125,7 +125,7 @@ fn is_in_fleet(fleet: &Fleet, selector: &str) -> bool {
 fn former_agents(core: &Core, selectors: &[&str]) -> Vec<Name> {
     let fleet = core.fleet();
     let catalogue = &fleet.catalogue;
-    let groups: Vec<Pattern> = selectors.iter().filter_map(|text| text.parse().ok()).collect();
+    let groups = Pattern::among(selectors);
     let named: Vec<Pattern> =
         selectors.iter().filter_map(|text| text.strip_prefix(AGENT)?.parse().ok()).collect();
     let mut agents = Vec::new();
@@ -149,8 +149,8 @@ impl Removal {
     /// names, patterns or addresses that the user gave, and `has_data` lists those for which the
     /// manager has recorded data.
     fn request<'a>(&'a self, selectors: &'a [String], has_data: &[&str]) -> Vec<&'a str> {
-        let patterns = selectors.iter().filter_map(|text| text.parse::<Pattern>().ok());
-        let groups: Vec<Pattern> = patterns.filter(Pattern::is_group).collect();
+        let mut groups = Pattern::among(selectors);
+        groups.retain(Pattern::is_group);
 
         let mut words = vec![FORGET];
         for target in &self.removed.targets {

@@ -9,7 +9,7 @@ use crate::model::maintenance::{Pattern, selects_group};
 /// Returns lines with the commands that remove the receivers, exports, logins and agents of the groups
 /// among `words`. What other groups or targets use is left alone.
 pub(super) fn describe(fleet: &Fleet, words: &[String]) -> Vec<String> {
-    let patterns: Vec<Pattern> = words.iter().filter_map(|word| word.parse().ok()).collect();
+    let patterns = Pattern::among(words);
     // These go first, because a group without agents no longer keeps other sites from them.
     let mut commands = Vec::from_iter(remove_command(&subscribers(fleet, &patterns)));
 
