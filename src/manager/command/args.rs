@@ -10,7 +10,7 @@ use crate::fleet::{Fleet, KeyRule, Selection, parse_fleet};
 use crate::manager::command::chosen_file;
 use crate::manager::command::control_client::{self, FLEET_FILE, LOAD, SERVICE_FLEET_FILE};
 use crate::manager::command::list_file::{FLEET_FROM_LIST, List};
-use crate::manager::fleet_file::{self, READ};
+use crate::manager::fleet_file::{self, try_read};
 use crate::manager::history::report::SINCE_DEFAULT;
 use crate::manager::silences;
 use crate::manager::store::invitations;
@@ -130,7 +130,7 @@ fn is_safe_for_root(path: &Path, supplier: &Owner) -> bool {
     if !path.metadata().is_ok_and(|metadata| metadata.is_file() && metadata.len() > 0) {
         return false;
     }
-    let text = READ.run(path, b"").ok().flatten().unwrap_or_default();
+    let text = try_read(path).unwrap_or_default();
     String::from_utf8_lossy(&text).contains("\"targets\"")
         || path == Path::new(SERVICE_FLEET_FILE)
         || parse_fleet(&text, KeyRule::Waived).is_ok_and(|fleet| !fleet.targets.is_empty())
@@ -178,7 +178,7 @@ pub(super) fn check_running_fleet_exists(args: &Args) -> Result<()> {
 pub(super) fn check_not_missed(path: &Path) -> Result<()> {
     let marker = fleet_file::missing_marker(path);
     let is_old = files::modified(&marker).is_some_and(|at| clock::wall().since(at) >= MISSED_AFTER);
-    match READ.run(&marker, b"").ok().flatten().filter(|_| is_old && files::is_trusted(&marker)) {
+    match try_read(&marker).filter(|_| is_old && files::is_trusted(&marker)) {
         Some(data) => check_manager_has_file(Path::new(&*String::from_utf8_lossy(&data)), path),
         None => Ok(()),
     }

@@ -12,7 +12,7 @@ use crate::fleet::{Fleet, FleetTarget, KeyRule, Placements, parse_fleet};
 use crate::manager::command::args::{self, fleet_path};
 use crate::manager::command::control_client::{self, FLEET_FILE, LOAD, SERVICE_FLEET_FILE};
 use crate::manager::command::live::AskManager;
-use crate::manager::fleet_file::{self, READ, is_same_file, pins};
+use crate::manager::fleet_file::{self, is_same_file, pins, try_read};
 use crate::manager::runtime::Core;
 use crate::model::Name;
 use crate::sys::cli::{Args, EarlyExit};
@@ -178,13 +178,13 @@ impl FleetEditor<'_> {
     /// Returns the placements with which the manager will assign new targets of `fleet`.
     pub(super) fn placements(&self, fleet: &Fleet) -> Placements {
         let file = self.data.as_deref().map(pins::file);
-        let saved = file.and_then(|file| READ.run(file.path(), b"").ok()?);
+        let saved = file.and_then(|file| try_read(file.path()));
         pins::foresee(&saved.unwrap_or_default(), fleet)
     }
 
     /// Returns the fleet that a manager loaded last, if there is one.
     pub(super) fn loaded_fleet(&self) -> Option<Fleet> {
-        let copy = READ.run(&fleet_file::copy_path(self.data.as_ref()?), b"").ok()??;
+        let copy = try_read(&fleet_file::copy_path(self.data.as_ref()?))?;
         parse_fleet(&copy, KeyRule::Waived).ok()
     }
 

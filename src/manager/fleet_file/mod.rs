@@ -84,6 +84,11 @@ pub fn read_bytes(path: &Path) -> Result<Vec<u8>> {
         .ok_or_else(|| Error::new(format!("read {}: no such file or directory", path.display())))
 }
 
+/// Reads a file as [`READ`] does. Returns `None` if it is missing or can't be read.
+pub fn try_read(path: &Path) -> Option<Vec<u8>> {
+    READ.run(path, b"").ok()?
+}
+
 /// Returns `KeyRule::Waived` if this process runs as root and another user controls the fleet file
 /// at `path`. Otherwise, returns `rule` unchanged.
 ///
@@ -511,7 +516,7 @@ pub fn read_record(data: &Path, file: &Path) -> Option<Vec<u8>> {
     if Owner::controlling(data).is_none() && !file.is_file() {
         return None;
     }
-    READ.run(file, b"").ok()?
+    try_read(file)
 }
 
 /// Returns the file that stores a copy of the last applied fleet file.

@@ -10,7 +10,7 @@ use crate::base::text::encoding;
 use crate::base::units::HttpUrl;
 use crate::fleet::Fleet;
 use crate::fleet::edit::{Setting, with_settings};
-use crate::manager::fleet_file::{KeyFiles, READ};
+use crate::manager::fleet_file::{KeyFiles, try_read};
 use crate::model::alert::{AlertRule, DeliveryMethod, Endpoint, PayloadFormat};
 use crate::sys::environment;
 
@@ -106,7 +106,7 @@ fn url_of(rule: &AlertRule, base: &Path, environment: Environment<'_>) -> Option
         }
         DeliveryMethod::WebhookFile { file, .. } => {
             let path = Some(base.join(file)).filter(|path| path.is_file())?;
-            encoding::single_value(&READ.run(&path, b"").ok()??).ok()?.parse().ok()?
+            encoding::single_value(&try_read(&path)?).ok()?.parse().ok()?
         }
         DeliveryMethod::Run(_) | DeliveryMethod::Mail(_) => return None,
     };

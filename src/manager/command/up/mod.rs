@@ -24,7 +24,7 @@ use crate::manager::command::control_client::{self, SERVICE_FLEET_FILE, TOKEN_FI
 use crate::manager::command::editor::{Caller, FleetEditor};
 use crate::manager::command::live::AskManager;
 use crate::manager::command::serve::SERVE;
-use crate::manager::fleet_file::{self, READ};
+use crate::manager::fleet_file::{self, try_read};
 use crate::net::listen;
 use crate::net::service_plan::ServicePlan;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
@@ -138,8 +138,8 @@ fn share_page(
     let mut lines = format!("status page: {url}\n");
     if let Some(file) = token_file {
         // Output that doesn't go to a terminal often ends up in a log.
-        let token = if io::stdout().is_terminal() { READ.run(file, b"").ok() } else { None };
-        let password = match token.flatten() {
+        let token = if io::stdout().is_terminal() { try_read(file) } else { None };
+        let password = match token {
             Some(token) => encoding::single_value(&token)?,
             None => format!("in {}", file.display()),
         };

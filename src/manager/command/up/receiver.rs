@@ -10,7 +10,7 @@ use crate::fleet::edit::{Section, Selector, Setting};
 use crate::manager::command::editor::FleetEditor;
 use crate::manager::command::{secret_file, set};
 use crate::manager::fleet_file::webhook_format::{self, Advice};
-use crate::manager::fleet_file::{self, READ};
+use crate::manager::fleet_file::{self, try_read};
 use crate::model::alert::{AlertRule, DeliveryMethod, Endpoint, PayloadFormat};
 use crate::sys::files;
 
@@ -51,7 +51,7 @@ impl Webhook {
         let endpoint = match &rule.method {
             DeliveryMethod::Webhook { url, .. } => url.resolve(environment).ok(),
             DeliveryMethod::WebhookFile { file, .. } => {
-                let bytes = READ.run(&fleet.base.join(file), b"").ok().flatten();
+                let bytes = try_read(&fleet.base.join(file));
                 bytes.and_then(|bytes| encoding::single_value(&bytes).ok()?.parse().ok())
             }
             _ => None,
