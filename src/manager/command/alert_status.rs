@@ -20,7 +20,7 @@ use crate::model::maintenance::{any_matches, selects_group};
 pub(super) fn alert_table(core: &Core, subjects: &[Subject], columns: usize) -> String {
     let now = core.now();
     let fleet = core.fleet();
-    let mutes = core.silences().entries(&fleet, now);
+    let mutes = core.mute_periods(now);
     let receivers = core.receivers.all();
     let board = core.board();
     let view = BoardView { board: &board, now };

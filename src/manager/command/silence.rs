@@ -68,7 +68,7 @@ pub const UNSILENCE: Program = Program {
 pub fn silence(core: &Core, args: &Args) -> Result<String> {
     let zone = command_zone(args, &core.fleet())?;
     if args.positionals().is_empty() {
-        let entries = core.silences().entries(&core.fleet(), core.now());
+        let entries = core.mute_periods(core.now());
         return Ok(if args.flag("--json") {
             json::document(|object| _ = object.field("muted", &entries))
         } else {
@@ -93,7 +93,7 @@ pub fn silence(core: &Core, args: &Args) -> Result<String> {
     let hint = unmuted_sites_hint(&targets, &core.fleet())
         + &unmuted_devices_hint(&targets, &whole_sites, core);
     let new = NewSilence { targets, whole_sites, from, until, until_up, note, zone: Some(zone) };
-    let before = core.silences().entries(&core.fleet(), now);
+    let before = core.mute_periods(now);
     let confirmation = core.mute(&SilenceRequest::Silence(new), "")?;
     core.apply_silences();
     Ok(render_change(core, args, &before, confirmation + &hint))
@@ -213,14 +213,14 @@ fn render_change(core: &Core, args: &Args, before: &[MutePeriod], confirmation: 
     if !args.flag("--json") {
         return confirmation + "\n";
     }
-    let after = core.silences().entries(&core.fleet(), core.now());
+    let after = core.mute_periods(core.now());
     let is_unchanged = before.len() == after.len() && after.iter().all(|new| before.contains(new));
     json::document(|o| _ = o.field("changed", &!is_unchanged).field("muted", &after))
 }
 
 /// Handles `unsilence` in the running manager.
 pub fn unsilence(core: &Core, args: &Args) -> Result<String> {
-    let before = core.silences().entries(&core.fleet(), core.now());
+    let before = core.mute_periods(core.now());
     let selection = match (args.positionals(), args.flag("--all")) {
         ([], true) => None,
         (texts @ [_, ..], false) => Some(resolve_lifted(texts, &core.fleet(), &before)?),

@@ -204,7 +204,7 @@ fn silence_end(core: &Core, agent: &AgentStatus, snapshot: &Snapshot) -> Option<
     let fleet = core.fleet();
     let site = Pattern::of_site(agent.name.as_str());
     let groups = fleet.groups_of(&agent.name);
-    let mut periods = core.silences().entries(&fleet, snapshot.now);
+    let mut periods = core.mute_periods(snapshot.now);
     periods.retain(|period| {
         let has_group = groups.iter().any(|group| selects_group(&period.targets, group));
         period.from <= snapshot.now && (has_group || period.targets.contains(&site))

@@ -21,7 +21,7 @@ use crate::fleet::{Catalogue, Fleet};
 use crate::link::channel::{self, Channel, LocalEndpoint};
 use crate::link::protocol::{self, Message, Role};
 use crate::manager::board::Board;
-use crate::manager::silences::{NewSilence, SilenceRequest, Silences, all_up};
+use crate::manager::silences::{MutePeriod, NewSilence, SilenceRequest, Silences, all_up};
 use crate::manager::store::agent_state;
 use crate::manager::store::archive::ArchiveStore;
 use crate::manager::store::history::History;
@@ -243,6 +243,11 @@ impl Shared {
     /// Returns all silences, including expired ones.
     pub fn silences(&self) -> Arc<Silences> {
         Arc::clone(&lock(&self.silences))
+    }
+
+    /// Returns the silences and maintenance windows that aren't over at `now`.
+    pub fn mute_periods(&self, now: Wall) -> Vec<MutePeriod> {
+        self.silences().entries(&self.fleet(), now)
     }
 
     /// Applies a request to add or lift silences, and returns a one-line confirmation.

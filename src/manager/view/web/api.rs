@@ -21,7 +21,7 @@ use crate::sys::threads::lock;
 use crate::fleet::Selection;
 use crate::manager::history::trends::WINDOWS;
 use crate::manager::silences::{
-    Cause, DURATION_MAX, MutePeriod, NewSilence, SilenceRequest, all_up, parse_duration, parse_note,
+    Cause, DURATION_MAX, NewSilence, SilenceRequest, all_up, parse_duration, parse_note,
 };
 use crate::model::maintenance::{AGENT, GROUP, Pattern, Span};
 use crate::model::stats::charts::{Probes, Series};
@@ -98,12 +98,7 @@ fn write_probe_counts(o: &mut Object<'_>, start_ms: u64, Probes { probes, lost }
 }
 
 pub fn list_silences(web: &Web) -> Reply {
-    Reply::new(JSON, document(|o| _ = o.field("muted", &mutings(web))))
-}
-
-/// Returns the current silences and maintenance windows.
-fn mutings(web: &Web) -> Vec<MutePeriod> {
-    web.core.silences().entries(&web.core.fleet(), web.core.now())
+    Reply::new(JSON, document(|o| _ = o.field("muted", &web.core.mute_periods(web.core.now()))))
 }
 
 /// Creates or lifts a silence, and returns the updated list.
@@ -189,7 +184,7 @@ fn requested_start(body: &Value<'_>, now: Wall) -> Result<Option<Wall>, String> 
 /// not affected.
 fn lift_silence(web: &Web, request: &Request, origin: &str) -> Result<()> {
     let target = silenced_pattern(&web.names(None), request.query("target").unwrap_or_default())?;
-    let has_own_silence = mutings(web).iter().any(|muting| {
+    let has_own_silence = web.core.mute_periods(web.core.now()).iter().any(|muting| {
         muting.cause == Cause::Silence && muting.targets[0].as_str() == target.as_str()
     });
     if !has_own_silence {
