@@ -458,6 +458,12 @@ impl Fleet {
         groups.map(|group| group.name.clone()).collect()
     }
 
+    /// Returns whether `patterns` name the site of `agent`, or select one of its groups.
+    pub(crate) fn selects_site(&self, patterns: &[Pattern], agent: &Name) -> bool {
+        patterns.contains(&Pattern::of_site(agent.as_str()))
+            || self.groups_of(agent).iter().any(|group| selects_group(patterns, group))
+    }
+
     /// Returns the group that stands for the site of `agent`: its only group, if that has no other agent.
     pub(crate) fn own_group(&self, agent: &Name) -> Option<&Name> {
         let mut groups = self.groups.iter().filter(|group| group.agents.contains(agent));

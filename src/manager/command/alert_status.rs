@@ -13,7 +13,7 @@ use crate::manager::runtime::Core;
 use crate::manager::silences::MutePeriod;
 use crate::model::Wall;
 use crate::model::alert::{Condition, Subject};
-use crate::model::maintenance::{any_matches, selects_group};
+use crate::model::maintenance::any_matches;
 
 /// Formats the table for the `subjects` of one target or site. A receiver has a row for each of them
 /// that it was told about or that has a problem, or else for the first.
@@ -121,8 +121,7 @@ fn covers(period: &MutePeriod, subject: &Subject, fleet: &Fleet) -> bool {
             .target(name)
             .is_some_and(|target| any_matches(&period.targets, target.name_and_group()));
     }
-    period.targets.iter().any(|pattern| pattern.site().as_ref() == Some(name))
-        || fleet.groups_of(name).iter().any(|group| selects_group(&period.targets, group))
+    fleet.selects_site(&period.targets, name)
 }
 
 fn describe_told(subject: &Subject, told: &Notified, now: Wall) -> String {

@@ -23,7 +23,7 @@ use crate::manager::view::terminal::targets_table;
 use crate::model::Name;
 use crate::model::alert::Subject;
 use crate::model::line::LossPlace;
-use crate::model::maintenance::{AGENT, GROUP, Pattern, Span, selects_group};
+use crate::model::maintenance::{AGENT, GROUP, Span};
 use crate::model::wording::{NOT_MEASURED, POOR, Status};
 
 /// How far back incidents are listed. They are read from the stored records on each request.
@@ -202,12 +202,9 @@ fn failing_devices_table(
 /// Says until when the site of `agent` is muted, if it is.
 fn silence_end(core: &Core, agent: &AgentStatus, snapshot: &Snapshot) -> Option<String> {
     let fleet = core.fleet();
-    let site = Pattern::of_site(agent.name.as_str());
-    let groups = fleet.groups_of(&agent.name);
     let mut periods = core.mute_periods(snapshot.now);
     periods.retain(|period| {
-        let has_group = groups.iter().any(|group| selects_group(&period.targets, group));
-        period.from <= snapshot.now && (has_group || period.targets.contains(&site))
+        period.from <= snapshot.now && fleet.selects_site(&period.targets, &agent.name)
     });
     let last = periods.iter().max_by_key(|period| period.until).filter(|_| agent.is_muted)?;
     Some(format!("until {}", last.until_text(&snapshot.zone)))
