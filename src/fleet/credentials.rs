@@ -7,7 +7,7 @@
 
 use super::{BUILT_IN, Fleet, FleetTarget};
 use crate::base::secret::Environment;
-use crate::base::text::format_list;
+use crate::base::text::list_if_any;
 use crate::config::parse_context::Problems;
 use crate::model::Name;
 use crate::model::script::preset::Preset;
@@ -71,10 +71,10 @@ impl Fleet {
     pub(crate) fn credential_warning(&self) -> Option<String> {
         let unencrypted =
             self.targets.iter().filter(|it| it.has_credentials() && !it.exchange.uses_tls());
-        let names: Vec<&str> = unencrypted.map(|target| target.name.as_str()).collect();
+        let names = list_if_any(unencrypted.map(|target| &target.name), NAMED_MAX)?;
         let problem =
             "credentials are sent without TLS, so no certificate is verified; use \"https\"";
-        (!names.is_empty()).then(|| format!("{}: {problem}", format_list(&names, NAMED_MAX)))
+        Some(format!("{names}: {problem}"))
     }
 }
 

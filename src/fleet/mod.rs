@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use crate::base::hint;
 use crate::base::secret::Environment;
-use crate::base::text::format_list;
+use crate::base::text::list_if_any;
 use crate::base::time_zone::Zone;
 use crate::base::units::pluralize;
 use crate::config::parse_context::locate_problems;
@@ -453,9 +453,8 @@ impl Fleet {
         let is_probed =
             |it: &FleetTarget| self.agents.iter().any(|agent| it.probed_by(&agent.name));
         let unprobed = self.targets.iter().filter(|target| !target.paused && !is_probed(target));
-        let names: Vec<&str> = unprobed.map(|target| target.name.as_str()).collect();
-        let list = format_list(&names, NAMED_MAX);
-        (!names.is_empty()).then(|| format!("there is no agent to probe {list}"))
+        let names = list_if_any(unprobed.map(|target| &target.name), NAMED_MAX)?;
+        Some(format!("there is no agent to probe {names}"))
     }
 }
 

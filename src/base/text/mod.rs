@@ -195,6 +195,12 @@ pub fn format_list<S: Borrow<str>>(names: &[S], max: usize) -> String {
     }
 }
 
+/// Like [`format_list`], but returns `None` if there are no names.
+pub fn list_if_any(names: impl IntoIterator<Item: Display>, max: usize) -> Option<String> {
+    let names = Vec::from_iter(names.into_iter().map(|name| name.to_string()));
+    (!names.is_empty()).then(|| format_list(&names, max))
+}
+
 /// Keeps the first `max` lines, and replaces any others with one that `summary` makes from their
 /// number.
 pub fn limit_lines(lines: &mut Vec<String>, max: usize, summary: fn(usize) -> String) {

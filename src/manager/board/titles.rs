@@ -1,6 +1,6 @@
 //! The titles by which people know targets and sites.
 
-use crate::base::text::format_list;
+use crate::base::text::list_if_any;
 use crate::fleet::{BUILT_IN, Fleet, Selection};
 use crate::manager::board::MAX_LISTED_NAMES;
 use crate::model::alert::Subject;
@@ -100,8 +100,7 @@ impl<'a> Names<'a> {
 
     /// Lists the [sites](Names::sites) of `agents` in one text, unless there are none.
     pub fn list_sites(self, agents: impl IntoIterator<Item = &'a Name>) -> Option<String> {
-        let sites = self.sites(agents);
-        (!sites.is_empty()).then(|| format_list(&sites, MAX_LISTED_NAMES))
+        list_if_any(self.sites(agents), MAX_LISTED_NAMES)
     }
 
     /// Like [`Selection::list_targets`], but with titles.

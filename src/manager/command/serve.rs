@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::agent::options::parse_flush_delay;
 use crate::base::error::Result;
-use crate::base::text::format_list;
+use crate::base::text::list_if_any;
 use crate::base::units::parse_size_at_least;
 use crate::fleet::KeyRule;
 use crate::manager::board::{AgentStatus, MAX_LISTED_NAMES};
@@ -193,9 +193,7 @@ fn wait_for_agents(core: &Core) {
         let pending: Vec<_> = snapshot.agents.iter().filter(is_pending).collect();
         if pending.is_empty() || clock::mono() >= deadline {
             let late = pending.iter().filter(|agent| !agent.is_connected());
-            let late: Vec<&str> = late.map(|agent| agent.name.as_str()).collect();
-            if !late.is_empty() {
-                let names = format_list(&late, MAX_LISTED_NAMES);
+            if let Some(names) = list_if_any(late.map(|agent| &agent.name), MAX_LISTED_NAMES) {
                 core.notice(format!(
                     "no contact with {names} yet; an agent can take 20s to reconnect"
                 ));

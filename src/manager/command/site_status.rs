@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::text::table::fitted_table;
-use crate::base::text::{escape, format_list, wrap};
+use crate::base::text::{escape, list_if_any, wrap};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, format_length};
 use crate::fleet::Fleet;
@@ -108,8 +108,8 @@ fn has_open_loss(board: &Board, row: &RowStatus) -> bool {
 
 /// Returns the error for a `name` that no agent has.
 pub(super) fn unknown_agent(snapshot: &Snapshot, name: &str) -> Error {
-    let names: Vec<&str> = snapshot.agents.iter().map(|agent| agent.name.as_str()).collect();
-    let known = if names.is_empty() { "none".to_string() } else { format_list(&names, LISTED_MAX) };
+    let names = snapshot.agents.iter().map(|agent| &agent.name);
+    let known = list_if_any(names, LISTED_MAX).unwrap_or_else(|| "none".to_string());
     Error::new(format!("no agent is named {}; the fleet has {known}", escape(name)))
 }
 
@@ -177,10 +177,8 @@ fn describe_targets(
 fn list_by_status(targets: &[(Status, &str)]) -> String {
     let mut parts = Vec::new();
     for status in Status::ALL {
-        let names = Vec::from_iter(targets.iter().filter(|it| it.0 == status).map(|it| it.1));
-        if !names.is_empty() {
-            parts.push(format!("{} {status}", format_list(&names, TARGETS_MAX)));
-        }
+        let names = targets.iter().filter(|it| it.0 == status).map(|it| it.1);
+        parts.extend(list_if_any(names, TARGETS_MAX).map(|names| format!("{names} {status}")));
     }
     parts.join("; ")
 }

@@ -4,7 +4,7 @@
 //! their meaning. Its list of targets then follows the fleet, as a group's members do.
 
 use super::{MutePeriod, Silences};
-use crate::base::text::format_list;
+use crate::base::text::list_if_any;
 use crate::fleet::{Fleet, FleetTarget};
 use crate::model::maintenance::{Pattern, selects_group};
 use crate::model::{Name, Wall};
@@ -60,10 +60,8 @@ impl Silences {
     /// Returns a line that lists what the `count` newest silences cover in LANs, if anything.
     pub fn describe_lans(&self, count: usize) -> Option<String> {
         let newest = self.silences.iter().rev().take(count);
-        let names =
-            Vec::from_iter(newest.flat_map(MutePeriod::covered_in_lan).map(Pattern::as_str));
-        (!names.is_empty())
-            .then(|| format!("in the site's LAN, it covers {}", format_list(&names, LISTED_MAX)))
+        let names = list_if_any(newest.flat_map(MutePeriod::covered_in_lan), LISTED_MAX)?;
+        Some(format!("in the site's LAN, it covers {names}"))
     }
 }
 

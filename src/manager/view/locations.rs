@@ -8,7 +8,7 @@ use std::borrow::Borrow;
 use std::collections::{BTreeMap, HashMap};
 
 use crate::base::keyword::words;
-use crate::base::text::format_list;
+use crate::base::text::list_if_any;
 use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
 use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
@@ -406,7 +406,7 @@ pub fn describe_unavailable_agents<'a>(
         }
     }
     for (problem, sites) in by_problem.iter().rev() {
-        let list = (!sites.is_empty()).then(|| format_list(sites, NAMED_MAX));
+        let list = list_if_any(sites, NAMED_MAX);
         let clause = problem.clause(list.as_deref());
         if !parts.contains(&clause) {
             parts.push(clause);

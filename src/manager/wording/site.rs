@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use super::style::{duration_suffix, spaced_latency};
-use crate::base::text::{Join, format_list, with_cause};
+use crate::base::text::{Join, format_list, list_if_any, with_cause};
 use crate::base::units::{AddressScope, Family};
 use crate::manager::board::{
     AWAY_AFTER, Board, LiveAgent, MAX_LISTED_NAMES, NOT_DELIVERING, Names, VisibleTrouble,
@@ -201,8 +201,7 @@ impl SiteText<'_> {
             !row.last_probe_succeeded() && !row.target.kind.is_heartbeat() && !may_be_off
         });
         let names = self.names.targets(failing.map(|row| &row.target.name));
-        (!names.is_empty())
-            .then(|| format!("no answer from {}", format_list(&names, MAX_LISTED_NAMES)))
+        Some(format!("no answer from {}", list_if_any(names, MAX_LISTED_NAMES)?))
     }
 
     /// Returns the part in which the agent has measured a fault, and the evidence. `line` is what the

@@ -6,7 +6,7 @@ use super::LISTED_NAMES_MAX;
 use super::preview::SHOWN_TARGETS_MAX;
 use super::rows::{AddOutcome, add_rows_to};
 use crate::base::error::{Context, Error, Result};
-use crate::base::text::{encoding, format_list, limit_lines};
+use crate::base::text::{encoding, limit_lines, list_if_any};
 use crate::base::units::format_size;
 use crate::config::FLEET_BYTES_MAX;
 use crate::fleet::{DisabledRows, Fleet, List, is_json, parse_list};
@@ -62,9 +62,7 @@ pub(in crate::manager::command) fn convert_list(
     let list = parse_list(text, fleet, None, DisabledRows::Pause)?;
     let mut outcome = add_parsed(fleet, list, None)?;
     let paused = fleet.targets.iter().filter(|target| target.paused);
-    let names: Vec<&str> = paused.map(|target| target.name.as_str()).collect();
-    if !names.is_empty() {
-        let names = format_list(&names, LISTED_NAMES_MAX);
+    if let Some(names) = list_if_any(paused.map(|target| &target.name), LISTED_NAMES_MAX) {
         outcome.ignored.push(format!("paused, because the list has them disabled: {names}"));
     }
     Ok(outcome)

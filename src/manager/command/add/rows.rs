@@ -8,7 +8,7 @@ use super::{LISTED_NAMES_MAX, home, names, preview, twins};
 use crate::base::error::Result;
 use crate::base::hint;
 use crate::base::secret::Credentials;
-use crate::base::text::{format_list, limit_lines};
+use crate::base::text::{format_list, limit_lines, list_if_any};
 use crate::base::units::Host;
 use crate::config::{Exchange, PROBLEMS_MAX, quoted};
 use crate::fleet::edit::{Setting, fail_on_problems};
@@ -80,8 +80,7 @@ impl AddOutcome {
     /// Returns hints about anything in the new targets that may surprise the user.
     pub fn hints(&self) -> Vec<String> {
         let mut hints = self.ignored.clone();
-        if !self.lacking_settings.is_empty() {
-            let names = format_list(&self.lacking_settings, LISTED_ALIASES_MAX);
+        if let Some(names) = list_if_any(&self.lacking_settings, LISTED_ALIASES_MAX) {
             hints.push(format!("already present, and not changed by --set: {names}"));
         }
         hints.extend(self.alias_hint());
@@ -99,10 +98,7 @@ impl AddOutcome {
     /// Names the rows that are present under another name or in a group, and says what to do if they
     /// are other devices.
     fn alias_hint(&self) -> Option<String> {
-        if self.aliases.is_empty() {
-            return None;
-        }
-        let aliases = format_list(&self.aliases, LISTED_ALIASES_MAX);
+        let aliases = list_if_any(&self.aliases, LISTED_ALIASES_MAX)?;
         let remedy = if !self.missing_at_home.is_empty() {
             let instructions = home::instructions(&self.missing_at_home, &self.settings);
             format!("for a device at the manager's site, {instructions}")
@@ -229,9 +225,7 @@ impl AddOutcome {
         }
         // `--set` may have chosen other agents.
         let local = added.iter().filter(|it| self.local.contains(&it.name) && names_built_in(it));
-        let local: Vec<&str> = local.map(|target| target.name.as_str()).collect();
-        if !local.is_empty() {
-            let names = format_list(&local, LISTED_NAMES_MAX);
+        if let Some(names) = list_if_any(local.map(|target| &target.name), LISTED_NAMES_MAX) {
             let command = hint::manager("set NAME group=GROUP agents=");
             self.warnings.push(format!("added with agents=local, because their site is no group: {names}; to move one to another site, run: {command}"));
         }

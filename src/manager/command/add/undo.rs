@@ -6,7 +6,7 @@ use super::LISTED_NAMES_MAX;
 use super::preview::SHOWN_TARGETS_MAX;
 use crate::base::error::{Error, Result};
 use crate::base::hint;
-use crate::base::text::format_list;
+use crate::base::text::list_if_any;
 use crate::manager::command::control_client::{NEW_SINCE, describe_undo};
 use crate::manager::command::editor::FleetEditor;
 use crate::manager::command::remove::keep_previous;
@@ -47,8 +47,7 @@ pub(super) fn describe(
         let command = forget_command(&new);
         text += &format!("to take them out of the reports too, then run: {command}\n");
     }
-    if !older.is_empty() {
-        let older = format_list(&older, LISTED_NAMES_MAX);
+    if let Some(older) = list_if_any(older, LISTED_NAMES_MAX) {
         text += &format!(
             "reports will still name {older}; remove --with-data ends that, but may also delete results from before this import\n"
         );

@@ -16,7 +16,7 @@ use std::io;
 use std::path::Path;
 
 use super::{Console, Menu, parse_yes_or_no};
-use crate::base::text::{encoding, format_list};
+use crate::base::text::{encoding, list_if_any};
 use crate::base::units::HostPort;
 use crate::base::{hint, json};
 use crate::fleet::edit::{Section, Selector, Setting};
@@ -138,11 +138,9 @@ impl Menu<'_> {
                 && target.agents.is_none()
                 && target.derived.group_agents.is_none()
         });
-        let names: Vec<&str> = kept.map(|target| target.name.as_str()).collect();
-        if names.is_empty() {
+        let Some(names) = list_if_any(kept.map(|target| &target.name), MAX_LISTED_NAMES) else {
             return Ok(());
-        }
-        let names = format_list(&names, MAX_LISTED_NAMES);
+        };
         let process = if self.core.is_some() { "the menu" } else { "it" };
         console.print_line(&format!(
             "Targets with a password stay with the manager, and stop with {process}: {names}"
@@ -266,10 +264,7 @@ impl Menu<'_> {
             return Ok(());
         };
         let dropped = dropped_agents(previous, &core.fleet());
-        if dropped.is_empty() {
-            return Ok(());
-        }
-        let names = format_list(&dropped, MAX_LISTED_NAMES);
+        let Some(names) = list_if_any(dropped, MAX_LISTED_NAMES) else { return Ok(()) };
         console.print_lines([
             format!("Warning: the agents that this file lacks stop probing: {names}"),
             format!("To get them back, type 1 and load {} again.", previous_path.display()),

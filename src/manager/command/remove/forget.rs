@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::{LISTED_NAMES_MAX, describe_removal, leftovers, write_removed};
 use crate::base::error::{Error, Result};
-use crate::base::text::format_list;
+use crate::base::text::list_if_any;
 use crate::fleet::edit::{Removed, Section};
 use crate::fleet::{CatalogueTarget, Fleet, FleetTarget};
 use crate::manager::command::args;
@@ -84,12 +84,10 @@ pub(super) fn remove_with_data(args: &Args, editor: &FleetEditor<'_>) -> Result<
     if !removal.removed.names().is_empty() || removal.earlier.is_empty() {
         text += &describe_removal(path, &removal.removed);
     }
-    if !removal.others.is_empty() {
-        let others = format_list(&removal.others, LISTED_NAMES_MAX);
+    if let Some(others) = list_if_any(&removal.others, LISTED_NAMES_MAX) {
         text += &format!("agents, groups, receivers and exports removed with them: {others}\n");
     }
-    if !removal.earlier.is_empty() {
-        let earlier = format_list(&removal.earlier, LISTED_NAMES_MAX);
+    if let Some(earlier) = list_if_any(&removal.earlier, LISTED_NAMES_MAX) {
         text += &format!("the data of {earlier} is forgotten\n");
     }
     Ok(text + &outcome)
@@ -257,27 +255,23 @@ fn describe_outcome(
     kept: &[&str],
     former_sites: &[&str],
 ) -> String {
-    let list = |names: &[&str]| format_list(names, LISTED_NAMES_MAX);
     let mut text = String::new();
-    if !hidden.is_empty() {
-        let hidden = format_list(hidden, LISTED_NAMES_MAX);
+    if let Some(hidden) = list_if_any(hidden, LISTED_NAMES_MAX) {
         text += &format!("hidden from reports, pages and exports: the results of {hidden}\n");
     }
-    if !deleted.is_empty() {
-        text += &format!("deleted from disk: the history of {}\n", list(deleted));
+    if let Some(deleted) = list_if_any(deleted, LISTED_NAMES_MAX) {
+        text += &format!("deleted from disk: the history of {deleted}\n");
     }
     text += "stays on disk:\n";
-    if !kept.is_empty() {
+    if let Some(kept) = list_if_any(kept, LISTED_NAMES_MAX) {
         text += &format!(
-            "  the hidden results in the history of {}, until they expire, because they share files with other results\n  \
-             the measurements of those agents' clocks, which are needed to read the other results\n",
-            list(kept)
+            "  the hidden results in the history of {kept}, until they expire, because they share files with other results\n  \
+             the measurements of those agents' clocks, which are needed to read the other results\n"
         );
     }
-    if !former_sites.is_empty() {
+    if let Some(sites) = list_if_any(former_sites, LISTED_NAMES_MAX) {
         text += &format!(
-            "  the public address, the routers and the traces of the site of {}, hidden too, until those results expire\n",
-            list(former_sites)
+            "  the public address, the routers and the traces of the site of {sites}, hidden too, until those results expire\n"
         );
     }
     text += &format!(

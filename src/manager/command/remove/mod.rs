@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::json::Object;
-use crate::base::text::format_list;
+use crate::base::text::list_if_any;
 use crate::base::units::pluralize;
 use crate::config::TARGETS_MAX;
 use crate::fleet::Fleet;
@@ -157,20 +157,18 @@ fn write_removed(o: &mut Object<'_>, removed: &Removed) {
 
 /// Returns the lines that confirm a removal from the fleet file at `path`.
 fn describe_removal(path: &Path, removed: &Removed) -> String {
-    if removed.names().is_empty() {
+    let Some(names) = list_if_any(removed.names(), REMOVED_NAMES_MAX) else {
         return format!("{}: there are no targets to remove\n", path.display());
-    }
-    let names = format_list(&removed.names(), REMOVED_NAMES_MAX);
+    };
     let mut text = format!("{}: {names} removed", path.display());
     if removed.others.is_empty() {
         text += &format!(" ({})", pluralize(removed.targets.len(), "target"));
     }
-    let revoked = heartbeat_names(&removed.targets);
-    if !revoked.is_empty() {
-        text += &format!("\nrevoked the URL of {}", format_list(&revoked, REMOVED_NAMES_MAX));
+    if let Some(revoked) = list_if_any(heartbeat_names(&removed.targets), REMOVED_NAMES_MAX) {
+        text += &format!("\nrevoked the URL of {revoked}");
     }
-    if !removed.locked_out.is_empty() {
-        text += &format!("\nlocked out: {}", format_list(&removed.locked_out, REMOVED_NAMES_MAX));
+    if let Some(agents) = list_if_any(&removed.locked_out, REMOVED_NAMES_MAX) {
+        text += &format!("\nlocked out: {agents}");
     }
     text + "\n"
 }

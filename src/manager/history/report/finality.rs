@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use super::account::{Accountant, PendingAgent, STORED_WITHIN};
 use super::{Report, TargetReport};
-use crate::base::text::format_list;
+use crate::base::text::list_if_any;
 use crate::fleet::{Fleet, RevisionKind};
 use crate::model::{Name, Wall};
 
@@ -97,7 +97,7 @@ impl Report {
                 None => agent.name.to_string(),
             });
         }
-        (!agents.is_empty()).then(|| format_list(&agents, AGENTS_LISTED_MAX))
+        list_if_any(agents, AGENTS_LISTED_MAX)
     }
 
     /// Returns a dated sentence for each revision.

@@ -5,8 +5,8 @@ use std::cmp::Reverse;
 use super::sites::{is_line_known, lines_table, live_table};
 use super::{Colour, agent_notes, count_targets, draw_line, table};
 use crate::base::sort::CompactSort;
-use crate::base::text::Join;
 use crate::base::text::table::fitted_table;
+use crate::base::text::{Join, list_if_any};
 use crate::base::units::{format_age, format_count};
 use crate::base::{hint, text};
 use crate::manager::alerts::receiver::Receiver;
@@ -145,14 +145,12 @@ fn agents_table(
 /// Returns a note about the sites whose line isn't monitored, with the remedy.
 fn unmonitored_note(snapshot: &Snapshot) -> String {
     let unmonitored = snapshot.agents.iter().filter(|agent| agent.is_line_unmonitored);
-    let names: Vec<&str> = unmonitored.map(|agent| agent.title.as_str()).collect();
-    if names.is_empty() {
+    let Some(sites) = list_if_any(unmonitored.map(|agent| &agent.title), GUESSING_NAMES_MAX) else {
         return String::new();
-    }
+    };
     format!(
-        "Internet is not measured at: {}\n\
-         Give each a target with a public address, such as a website (add URL --group SITE).\n",
-        text::format_list(&names, GUESSING_NAMES_MAX)
+        "Internet is not measured at: {sites}\n\
+         Give each a target with a public address, such as a website (add URL --group SITE).\n"
     )
 }
 

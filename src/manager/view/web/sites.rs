@@ -13,7 +13,7 @@ use super::page::Page;
 use super::strip::{Scale, site_strip};
 use crate::base::html::{Html, element, html};
 use crate::base::sort::CompactSort;
-use crate::base::text::{capitalise, format_list, truncate};
+use crate::base::text::{capitalise, list_if_any, truncate};
 use crate::base::units::{format_spaced_length, millis, pluralize};
 use crate::manager::board::AgentStatus;
 use crate::manager::evaluate::site::{LineState, SiteOutage};
@@ -230,11 +230,10 @@ fn describe_trouble(view: &View, row: &SiteRow<'_>) -> Html {
 /// Names the sites at which a dead line would go unnoticed, with the remedy.
 fn unmeasured_note(view: &View) -> Html {
     let unmeasured = view.agents.iter().filter(|agent| agent.line.needs_public_target);
-    let titles: Vec<&str> = unmeasured.map(|agent| agent.title.as_str()).collect();
-    if titles.is_empty() {
+    let Some(sites) = list_if_any(unmeasured.map(|agent| &agent.title), NAMED_MAX) else {
         return Html::default();
-    }
-    html!("Internet is {} at {}. {}", NOT_MEASURED, format_list(&titles, NAMED_MAX), REMEDY)
+    };
+    html!("Internet is {} at {}. {}", NOT_MEASURED, sites, REMEDY)
 }
 
 /// Adds a section that lists the outages at the agents' locations, ongoing ones first, if there
