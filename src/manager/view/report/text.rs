@@ -53,8 +53,8 @@ impl Report {
         }
 
         out.extend(findings.map(|findings| evidence_tables(&findings, width)));
-        out.extend(self.describe_required_uptime().map(|text| format!("\n{}\n", escape(&text))));
-        out.extend(self.describe_site_trouble().map(|text| format!("\n{}\n", escape(&text))));
+        out.extend(self.describe_required_uptime().map(paragraph));
+        out.extend(self.describe_site_trouble().map(paragraph));
         let folded = self.without_short_lived();
         let listed = folded.as_ref().map_or(self, |(report, _)| report);
         if self.outage_entries().is_empty() && !self.is_for_provider() {
@@ -67,7 +67,7 @@ impl Report {
         out += &self.goal_table(listed.rows(), width);
         out += &listed.time_table(width);
         out += &listed.site_table(width);
-        out.extend(self.describe_unmeasured().map(|text| format!("\n{}\n", escape(&text))));
+        out.extend(self.describe_unmeasured().map(paragraph));
         out += &listed.failed_probes_table(width);
         out += &self.list_table("MAINTENANCE", listed.maintenance_entries(format_length), width);
         out += &self.list_table("UNOBSERVED", listed.gap_entries(), width);
@@ -358,7 +358,7 @@ impl Report {
             if incidents.is_empty() && !self.is_for_provider() {
                 continue;
             }
-            out += &format!("\n{}\n", escape(&self.site_heading(site)));
+            out += &paragraph(self.site_heading(site));
             for (label, value) in self.site_facts(site) {
                 out += &format!("{label}: {}\n", escape(&value));
             }
@@ -387,6 +387,11 @@ impl Report {
         }
         fitted_table(["CERTIFICATE", "LEFT"], rows, &[], width)
     }
+}
+
+/// Formats text that may contain outside names as a paragraph after an empty line.
+fn paragraph(text: String) -> String {
+    format!("\n{}\n", escape(&text))
 }
 
 /// Formats the provider's comparison of the line with the LAN, and the grid of hours.
