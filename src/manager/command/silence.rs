@@ -66,7 +66,8 @@ pub const UNSILENCE: Program = Program {
 /// Runs the `silence` command inside the running manager. Without patterns, it lists the current
 /// and upcoming silences and maintenance windows instead of adding a silence.
 pub fn silence(core: &Core, args: &Args) -> Result<String> {
-    let zone = command_zone(args, &core.fleet())?;
+    let fleet = core.fleet();
+    let zone = command_zone(args, &fleet)?;
     if args.positionals().is_empty() {
         let entries = core.mute_periods(core.now());
         return Ok(if args.flag("--json") {
@@ -76,9 +77,9 @@ pub fn silence(core: &Core, args: &Args) -> Result<String> {
         });
     }
 
-    let words = resolve_current_titles(args.positionals(), &core.fleet())?;
-    refuse_bare_duration(&words, &core.fleet())?;
-    let NewSilence { targets, whole_sites, .. } = resolve_covered(&words, &core.fleet())?;
+    let words = resolve_current_titles(args.positionals(), &fleet)?;
+    refuse_bare_duration(&words, &fleet)?;
+    let NewSilence { targets, whole_sites, .. } = resolve_covered(&words, &fleet)?;
     let until_up = args.flag("--until-up");
     let duration = if until_up && !args.flag("--for") {
         DURATION_MAX
@@ -90,8 +91,8 @@ pub fn silence(core: &Core, args: &Args) -> Result<String> {
     let from = args.parsed("--from", |text| parse_start(text, now, &zone))?;
     let until = from.unwrap_or(now).after(duration);
 
-    let hint = unmuted_sites_hint(&targets, &core.fleet())
-        + &unmuted_devices_hint(&targets, &whole_sites, core);
+    let hint =
+        unmuted_sites_hint(&targets, &fleet) + &unmuted_devices_hint(&targets, &whole_sites, core);
     let new = NewSilence { targets, whole_sites, from, until, until_up, note, zone: Some(zone) };
     let before = core.mute_periods(now);
     let confirmation = core.mute(&SilenceRequest::Silence(new), "")?;

@@ -176,10 +176,11 @@ pub(super) fn handle_results(core: &Core, args: &Args) -> Result<String> {
 /// `rows` lines, if given. With `--check`, it fails if the fleet has targets but no agents, or nothing
 /// that the argument selects.
 pub fn handle_status(core: &Core, args: &Args, rows: Option<usize>) -> Result<String> {
-    let selectors = resolve_current_titles(args.positionals(), &core.fleet())?;
+    let fleet = core.fleet();
+    let selectors = resolve_current_titles(args.positionals(), &fleet)?;
     if args.flag("--check") {
         if let [selector] = &selectors[..] {
-            narrow(&mut core.snapshot(core.now()), selector, &core.fleet())?;
+            narrow(&mut core.snapshot(core.now()), selector, &fleet)?;
         }
         let description = describe_monitoring(core);
         return match core.fleet().no_agent_warning() {
@@ -190,12 +191,12 @@ pub fn handle_status(core: &Core, args: &Args, rows: Option<usize>) -> Result<St
 
     let perspective = if args.flag("--json") { Perspective::Measured } else { Perspective::Screen };
     let mut snapshot = core.snapshot_for(perspective, core.now());
-    snapshot.zone = command_zone(args, &core.fleet())?;
+    snapshot.zone = command_zone(args, &fleet)?;
     let receivers = core.receivers.all();
     let exports = core.exports.rows();
     if args.flag("--json") {
         if let [selector] = &selectors[..] {
-            narrow(&mut snapshot, selector, &core.fleet())?;
+            narrow(&mut snapshot, selector, &fleet)?;
         }
         return Ok(json::status(&snapshot, &receivers, &exports));
     }
@@ -212,7 +213,6 @@ pub fn handle_status(core: &Core, args: &Args, rows: Option<usize>) -> Result<St
         return Ok(out + &tables(&snapshot, &receivers, &exports, columns));
     }
 
-    let fleet = core.fleet();
     let devices = core.board().devices(&fleet);
     let brief = BriefStatus {
         snapshot: &snapshot,
@@ -231,11 +231,12 @@ pub fn handle_status(core: &Core, args: &Args, rows: Option<usize>) -> Result<St
 
 /// Returns the warnings about the configuration that precede the tables.
 fn notices(core: &Core, snapshot: &Snapshot) -> String {
+    let fleet = core.fleet();
     let mut out = load_failure_notice(core).unwrap_or_default();
-    let mut warnings = Vec::from_iter(core.fleet().unprobed_warning());
-    warnings.extend(core.placement_warnings(&core.fleet().targets));
+    let mut warnings = Vec::from_iter(fleet.unprobed_warning());
+    warnings.extend(core.placement_warnings(&fleet.targets));
     let token_file = core.token_file.get().map(|file| file.as_path());
-    warnings.extend(tokens::duplicate_warnings(&core.fleet(), token_file));
+    warnings.extend(tokens::duplicate_warnings(&fleet, token_file));
     if !warnings.is_empty() {
         out += &(warnings.join("\n") + "\n\n");
     }
@@ -287,18 +288,19 @@ fn selected_status(
     selector: &str,
     columns: usize,
 ) -> Result<String> {
+    let fleet = core.fleet();
     for target in snapshot.targets_by_severity() {
         if target.name.as_str() == selector || target.address.to_string() == selector {
             return Ok(target_details(core, &snapshot, &target, columns));
         }
     }
 
-    if let Some(name) = selected_agent(selector, &core.fleet()) {
+    if let Some(name) = selected_agent(selector, &fleet) {
         return site_status(core, &snapshot, name, columns);
     }
 
-    narrow(&mut snapshot, selector, &core.fleet())?;
-    let mut note = empty_group::notes(&[selector.to_string()], &core.fleet());
+    narrow(&mut snapshot, selector, &fleet)?;
+    let mut note = empty_group::notes(&[selector.to_string()], &fleet);
     if note.is_empty() {
         note.extend(other_devices_note(core, selector));
     }
