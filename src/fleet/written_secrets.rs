@@ -41,7 +41,7 @@ impl<'f> WrittenSecrets<'f> {
                 }
             }
         }
-        self.0.extend(values.into_iter().map(|it| (Selector::new(section, name.as_str()), it)));
+        self.0.extend(values.into_iter().map(|it| (Selector::new(section, name), it)));
     }
 
     /// Returns whether any of the secrets is certain, because of where it is or how it is marked.

@@ -53,7 +53,7 @@ impl Fleet {
         let (indices, mut problems) = self.find_targets(&target_words);
         let mut removed = Removed { others, ..Removed::default() };
         for agent in self.agents.iter().filter(|agent| agent.contact == Contact::DialsIn) {
-            if removed.others.contains(&Selector::new(Section::Agent, agent.name.as_str())) {
+            if removed.others.contains(&Selector::new(Section::Agent, &agent.name)) {
                 removed.locked_out.push(agent.name.clone());
             }
         }
@@ -83,7 +83,7 @@ impl Fleet {
             let had_targets = !window.targets.is_empty();
             window.targets.retain(|it| *it == Pattern::any() || self.matches_any(it));
             if had_targets && window.targets.is_empty() {
-                emptied.push(Selector::new(Section::Window, &number.to_string()));
+                emptied.push(Selector::new(Section::Window, number));
             }
         }
         self.maintenance = windows;
@@ -96,9 +96,7 @@ impl Fleet {
         let patterns = Pattern::among(words);
         for group in &mut self.groups {
             if selects_group(&patterns, &group.name) {
-                group
-                    .agents
-                    .retain(|it| !entries.contains(&Selector::new(Section::Agent, it.as_str())));
+                group.agents.retain(|it| !entries.contains(&Selector::new(Section::Agent, it)));
             }
         }
     }

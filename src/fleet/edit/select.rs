@@ -48,12 +48,12 @@ pub struct Selector {
 }
 
 impl Selector {
-    pub fn new(section: Section, name: &str) -> Selector {
+    pub fn new(section: Section, name: impl fmt::Display) -> Selector {
         Selector { section, name: name.to_string() }
     }
 
     pub fn fleet() -> Selector {
-        Selector::new(Section::Fleet, Section::Fleet.as_str())
+        Selector::new(Section::Fleet, Section::Fleet)
     }
 
     pub(super) fn matches(&self, name: &str) -> bool {

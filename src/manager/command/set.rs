@@ -143,7 +143,7 @@ pub(super) fn apply(
         }
         if has_key(settings, "group") {
             for (name, agents) in editor.placements(fleet).claimed_by_label(&before, fleet) {
-                let target = Selector::new(Section::Target, name.as_str());
+                let target = Selector::new(Section::Target, name);
                 let agents = Setting::new("agents", &agents.join(","));
                 changes.extend(fleet.set(&target, &[agents], None)?);
             }
@@ -251,7 +251,7 @@ fn choose_formats(
         if old == Some(rule) {
             continue;
         }
-        let entry = Selector::new(Section::Alert, rule.name.as_str());
+        let entry = Selector::new(Section::Alert, &rule.name);
         match webhook_format::advise(old, rule, base) {
             Some(Advice::Set(body)) => outcome.changes.extend(fleet.set(&entry, &[body], None)?),
             Some(Advice::Hint(hint)) => outcome.hints.push(hint),

@@ -160,7 +160,7 @@ impl Menu<'_> {
         if !self.agrees(console, path, agent, Question::Follow)? {
             return Ok(false);
         }
-        let entry = Selector::new(Section::Agent, name.as_str());
+        let entry = Selector::new(Section::Agent, name);
         let setting = [Setting::new("address", &address.to_string())];
         match self.change_file(path, |fleet| Ok(fleet.set(&entry, &setting, None)?)) {
             Ok(_) => Ok(true),

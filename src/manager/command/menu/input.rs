@@ -93,7 +93,7 @@ impl View<'_> {
             it.title.as_deref() == Some(line) && it.name.as_str() == naming::sanitize(line)
         });
         if let Some(target) = titled.filter(|_| self.listed.is_empty()) {
-            return Ok(Request::Open(Selector::new(Section::Target, target.name.as_str())));
+            return Ok(Request::Open(Selector::new(Section::Target, &target.name)));
         }
 
         // An entry takes precedence over a command with the same name, unless arguments follow.
@@ -305,7 +305,7 @@ impl View<'_> {
     }
 
     fn require_unused(&self, section: Section, name: &str) -> Result<Selector> {
-        let entry = Selector::new(section, name.parse::<Name>()?.as_str());
+        let entry = Selector::new(section, name.parse::<Name>()?);
         if self.position(&entry).is_ok() {
             return Err(format!(
                 "{entry} already exists; to change it, type set {entry} KEY=VALUE"

@@ -401,7 +401,7 @@ fn typed_path(text: &str) -> PathBuf {
 /// that show the new targets, and hints such as that one of them will only be pinged.
 fn add_line(fleet: &mut Fleet, text: &str) -> Result<Vec<String>> {
     if let ["agent", name, address] = text.split_whitespace().collect::<Vec<_>>()[..] {
-        let agent = Selector::new(Section::Agent, name.parse::<Name>()?.as_str());
+        let agent = Selector::new(Section::Agent, name.parse::<Name>()?);
         fleet.set(&agent, &[Setting::new("address", address)], None)?;
         return Ok(Vec::new());
     }

@@ -64,7 +64,7 @@ impl NewMailReceiver {
     }
 
     pub(super) fn entry(&self) -> Selector {
-        Selector::new(Section::Alert, self.name.as_str())
+        Selector::new(Section::Alert, &self.name)
     }
 
     /// Saves the receiver's password, and returns all of the receiver's settings. `typed` is the

@@ -34,14 +34,14 @@ pub(super) fn describe(fleet: &Fleet, words: &[String]) -> Vec<String> {
         if !settings.is_empty() {
             commands.push(hint::manager(&format!("set group:{}{settings}", group.name)));
         }
-        groups.push(Selector::new(Section::Group, group.name.as_str()));
+        groups.push(Selector::new(Section::Group, &group.name));
     }
 
     let mut agents = Vec::new();
     let mut obstacles = Vec::new();
     for agent in &members {
         match rest.remove_agent(agent) {
-            Ok(true) => agents.push(Selector::new(Section::Agent, agent.as_str())),
+            Ok(true) => agents.push(Selector::new(Section::Agent, agent)),
             Ok(false) => {}
             Err(reason) => {
                 obstacles.push(format!("agent:{agent} can't be removed yet, because {reason}"))
@@ -74,7 +74,7 @@ pub(super) fn subscribers(fleet: &Fleet, removed: &[Pattern]) -> Vec<Selector> {
     for (section, name, patterns) in alerts.chain(exports) {
         let (own, others): (Vec<_>, Vec<_>) = patterns.iter().partition(|it| groups.contains(it));
         if !own.is_empty() && !others.iter().any(|it| it.is_group() || it.as_str().contains('*')) {
-            found.push(Selector::new(section, name.as_str()));
+            found.push(Selector::new(section, name));
         }
     }
     found
