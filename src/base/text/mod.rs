@@ -11,7 +11,7 @@ pub mod redact;
 mod sentences;
 pub mod table;
 
-use std::borrow::{Borrow, Cow};
+use std::borrow::Cow;
 use std::fmt::{Display, Write};
 
 pub use sentences::wrap_sentences;
@@ -187,9 +187,10 @@ pub trait Join: Iterator<Item: Display> + Sized {
 impl<I: Iterator<Item: Display>> Join for I {}
 
 /// Lists up to `max` names and counts the rest: `a, b and 3 more`.
-pub fn format_list<S: Borrow<str>>(names: &[S], max: usize) -> String {
-    let shown = names[..names.len().min(max)].join(", ");
-    match names.len().saturating_sub(max) {
+pub fn format_list(names: impl IntoIterator<Item: Display>, max: usize) -> String {
+    let mut names = names.into_iter();
+    let shown = names.by_ref().take(max).join(", ");
+    match names.count() {
         0 => shown,
         more => format!("{shown} and {more} more"),
     }
@@ -197,8 +198,8 @@ pub fn format_list<S: Borrow<str>>(names: &[S], max: usize) -> String {
 
 /// Like [`format_list`], but returns `None` if there are no names.
 pub fn list_if_any(names: impl IntoIterator<Item: Display>, max: usize) -> Option<String> {
-    let names = Vec::from_iter(names.into_iter().map(|name| name.to_string()));
-    (!names.is_empty()).then(|| format_list(&names, max))
+    let mut names = names.into_iter().peekable();
+    names.peek().is_some().then(|| format_list(names, max))
 }
 
 /// Keeps the first `max` lines, and replaces any others with one that `summary` makes from their

@@ -6,7 +6,7 @@ use super::placement::{Placement, Placements, Stage, written_scope};
 use super::{Candidate, Outcome, Roster, Rule, Sighting};
 use crate::base::hint;
 use crate::base::secret::Secrecy;
-use crate::base::text::{format_list, limit_lines};
+use crate::base::text::{format_list, limit_lines, list_if_any};
 use crate::base::units::AddressScope;
 use crate::fleet::{Fleet, FleetTarget};
 use crate::model::Name;
@@ -200,8 +200,7 @@ impl Roster<'_> {
         wanted: Rule,
     ) -> Option<String> {
         let rules = self.rules(target, placement).filter(|(_, rule)| *rule == wanted);
-        let names: Vec<&str> = rules.map(|(candidate, _)| candidate.agent.name.as_str()).collect();
-        (!names.is_empty()).then(|| format_list(&names, NAMED_MAX))
+        list_if_any(rules.map(|(candidate, _)| candidate.agent.name.as_str()), NAMED_MAX)
     }
 
     /// Returns the agents that don't get `target` because they are in a group, or because it has

@@ -146,9 +146,8 @@ impl Fleet {
                 [] if pattern.as_ref().is_some_and(|pattern| self.matches_any(pattern)) => {}
                 [] => problems.push(self.unknown_target_message(word)),
                 [_, _, ..] if pattern.is_none() => {
-                    let names: Vec<&str> =
-                        matches.iter().map(|index| self.targets[*index].name.as_str()).collect();
-                    let names = format_list(&names, LISTED_NAMES_MAX);
+                    let names = matches.iter().map(|index| &self.targets[*index].name);
+                    let names = format_list(names, LISTED_NAMES_MAX);
                     problems.push(format!("{word} is the address of {names}: use a name instead"));
                 }
                 _ => found.extend(matches),

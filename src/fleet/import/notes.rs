@@ -49,8 +49,8 @@ impl Notes {
         }
         let mut lines = Vec::new();
         for (subject, texts) in self.0 {
-            let texts: Vec<String> = texts.iter().map(|text| quoted(text)).collect();
-            lines.push(format!("{subject}: {}", format_list(&texts, NAMED_MAX)));
+            let texts = texts.iter().map(|text| quoted(text));
+            lines.push(format!("{subject}: {}", format_list(texts, NAMED_MAX)));
         }
         lines
     }

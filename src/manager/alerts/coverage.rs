@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use crate::base::json::object_fields;
-use crate::base::text::{format_list, limit_lines};
+use crate::base::text::{limit_lines, list_if_any};
 use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::{BlindSpot, Visibility};
 use crate::manager::evaluate::blindness::Blindness;
@@ -181,8 +181,7 @@ impl Incident {
 
     fn names(&self, observer: &Observer<'_>, is_named: fn(Visibility) -> bool) -> Option<String> {
         let targets = self.targets.iter().filter(|target| is_named((observer.sight)(target)));
-        let names: Vec<String> = targets.map(observer.title).collect();
-        (!names.is_empty()).then(|| format_list(&names, TARGETS_NAMED_MAX))
+        list_if_any(targets.map(observer.title), TARGETS_NAMED_MAX)
     }
 }
 

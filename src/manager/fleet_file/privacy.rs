@@ -106,7 +106,7 @@ pub fn exposure_warning(fleet: &Fleet, path: &Path, data: Option<&Path>) -> Opti
         Some(reader) => reader.remedy(path),
         None => format!("chmod o= {}", hint::quote(&shown)),
     };
-    let entries = text::format_list(&secrets.entries(), LISTED_ENTRIES_MAX);
+    let entries = text::format_list(secrets.entries(), LISTED_ENTRIES_MAX);
     Some(format!(
         "{shown} is readable by all users, and may contain a secret in {entries}: {remedy}"
     ))

@@ -608,8 +608,7 @@ pub fn all_up(pattern: &Pattern, fleet: &Fleet, is_up: impl Fn(&Name) -> bool) -
 
 /// Formats patterns as a list for a message, abbreviated if there are many.
 pub fn list_patterns(patterns: &[Pattern]) -> String {
-    let names: Vec<&str> = patterns.iter().map(Pattern::as_str).collect();
-    text::format_list(&names, LISTED_PATTERNS_MAX)
+    text::format_list(patterns, LISTED_PATTERNS_MAX)
 }
 
 /// Converts command arguments to target patterns. An argument can be a name, a pattern or an

@@ -5,7 +5,7 @@
 //!
 //! A description is written for an audience, and names only the targets and agents that it may see.
 
-use std::borrow::Borrow;
+use std::fmt::Display;
 use std::time::Duration;
 
 use super::site::SiteText;
@@ -112,7 +112,7 @@ pub(super) fn describe_change(
         Some(SubjectIndex::Agent(agent)) => site(agent).alert_text(zone),
         Some(SubjectIndex::PartialOutage(target)) if change.is_past() => {
             let sites =
-                format_list(&sites_of_past_loss(board, target, change, names), MAX_LISTED_NAMES);
+                format_list(sites_of_past_loss(board, target, change, names), MAX_LISTED_NAMES);
             let period = describe_period(change, zone);
             let length = names.length(change.counted());
             format!(
@@ -139,8 +139,7 @@ pub(super) fn describe_change(
             format!("certificate of {name} {}", status.as_deref().unwrap_or("is no longer used"))
         }
         Some(SubjectIndex::PartialOutage(target)) if is_about_notice(change) => {
-            let sites =
-                format_list(&unstable_sites(board, target, change, names), MAX_LISTED_NAMES);
+            let sites = format_list(unstable_sites(board, target, change, names), MAX_LISTED_NAMES);
             if change.is.is_fine() {
                 format!("{name} is stable again from {sites}{}", duration_suffix(change, names))
             } else {
@@ -393,8 +392,7 @@ pub(super) fn is_between_losses(board: &Board, target: TargetNo, loss: &SiteLoss
 }
 
 fn list_sites(losses: &[&SiteLoss], names: Names<'_>) -> String {
-    let sites: Vec<&str> = losses.iter().map(|loss| names.site(loss.agent.as_str())).collect();
-    format_list(&sites, MAX_LISTED_NAMES)
+    format_list(losses.iter().map(|loss| names.site(loss.agent.as_str())), MAX_LISTED_NAMES)
 }
 
 /// Returns the words with which an alert ends, which say when its problem began.
@@ -582,7 +580,7 @@ fn describe_partial_outage(rows: &Rows, target: TargetNo, names: Names<'_>) -> S
 }
 
 fn agent_names(rows: &[&LiveRow], names: Names<'_>) -> String {
-    format_list(&names.sites(rows.iter().map(|row| &row.agent)), MAX_LISTED_NAMES)
+    format_list(names.sites(rows.iter().map(|row| &row.agent)), MAX_LISTED_NAMES)
 }
 
 /// Returns a suffix for a recovery that names the sites that can't reach the target yet.
@@ -668,7 +666,7 @@ pub fn describe_slow_criteria(
 
 /// Describes which agents observed something, as in `from attic, cellar` or `from all 3 agents`.
 /// `all` is the total number of agents.
-pub fn describe_observers(agents: &[impl Borrow<str>], all: usize) -> String {
+pub fn describe_observers(agents: &[impl Display], all: usize) -> String {
     match agents.len() {
         count if count == all && all > 1 => format!("from all {all} agents"),
         _ => format!("from {}", format_list(agents, MAX_LISTED_NAMES)),

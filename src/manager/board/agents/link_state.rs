@@ -165,8 +165,7 @@ impl LinkState {
         let targets = pluralize(usize::try_from(self.unresolved).unwrap_or(usize::MAX), "target");
         let mut text = format!("cannot resolve the names of {targets}: no name server responds");
         if !self.stale.is_empty() {
-            let names: Vec<&str> = self.stale.iter().map(Name::as_str).collect();
-            let names = format_list(&names, MAX_LISTED_NAMES);
+            let names = format_list(&self.stale, MAX_LISTED_NAMES);
             text.push_str(&format!("; still probing the last known addresses of {names}"));
         }
         Some(text)

@@ -182,8 +182,8 @@ impl Report {
             text += &format!(" for {limit}{}", format_spaced_length(longest_ms));
         }
         if self.audience == Audience::Operator {
-            let titles = Vec::from_iter(sites.iter().map(|site| site.title.as_str()));
-            text += &format!(" at {}", format_list(&titles, TARGETS_LISTED_MAX));
+            let titles = sites.iter().map(|site| &site.title);
+            text += &format!(" at {}", format_list(titles, TARGETS_LISTED_MAX));
         } else if self.sites.len() > 1 {
             text += &format!(" at {}", pluralize(sites.len(), "site"));
         }
@@ -249,8 +249,7 @@ impl Report {
         let mut sentences = Vec::new();
         for ((_, times), rows) in rows_by_time.iter().take(COVERAGES_LISTED_MAX) {
             let targets = if rows.iter().any(|row| row.target.has_moved()) {
-                let titles: Vec<String> = rows.iter().map(|row| self.row_title(*row)).collect();
-                format_list(&titles, TARGETS_LISTED_MAX)
+                format_list(rows.iter().map(|row| self.row_title(*row)), TARGETS_LISTED_MAX)
             } else {
                 self.list_targets(rows.iter().map(|row| row.target.name.as_str()))
             };
@@ -301,8 +300,7 @@ impl Report {
                 return format!("all {count} targets of {}", self.headings.of_group(group));
             }
         }
-        let titles: Vec<&str> = names.iter().map(|name| self.title_of(name)).collect();
-        format_list(&titles, TARGETS_LISTED_MAX)
+        format_list(names.iter().map(|name| self.title_of(name)), TARGETS_LISTED_MAX)
     }
 
     pub(super) fn groups_by_members(&self) -> GroupsByMembers<'_> {

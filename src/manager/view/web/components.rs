@@ -1,7 +1,7 @@
 //! Building blocks for the web pages: the table of targets, and labels for states, causes, times and
 //! statistics.
 
-use std::borrow::Borrow;
+use std::fmt::Display;
 use std::time::Duration;
 
 use super::page::Page;
@@ -140,7 +140,7 @@ fn describe_runs(view: &View, status: &TargetStatus<'_>) -> Html {
 
 /// Describes which agents saw an outage, or returns `None` if none did. `total` is the number of
 /// agents that probe the target.
-pub fn seen_by(agents: &[impl Borrow<str>], total: usize) -> Option<String> {
+pub fn seen_by(agents: &[impl Display], total: usize) -> Option<String> {
     (!agents.is_empty()).then(|| format!("seen {}", describe_observers(agents, total)))
 }
 

@@ -112,7 +112,7 @@ fn item(view: &View, ended: &Ended<'_>) -> Html {
         target_link(view, name, "marker")
     };
     let causes = BTreeSet::from_iter(outages.iter().rev().take(count).filter_map(describe_cause));
-    text = with_cause(&text, &format_list(&Vec::from_iter(causes), CAUSES_MAX));
+    text = with_cause(&text, &format_list(causes, CAUSES_MAX));
     if let Some(site) = view.site_of(name).filter(|_| !is_site) {
         text += &format!(" · at {site}");
     }
