@@ -404,24 +404,66 @@ impl Board {
             );
         }
 
-        let (agents, events) = self.agents_and_events(now);
         Snapshot {
             now,
             zone: self.zones.of(None).clone(),
             rows,
-            agents,
+            agents: self.agent_statuses(now),
             invited: Vec::new(),
             rejection: None,
-            events,
+            events: self.events_after(0),
             total: targets.len(),
             unassigned: self.unassigned.all().len(),
             statuses: targets.iter().map(|(_, overall)| *overall).collect(),
         }
     }
 
-    /// Returns the agents in fleet file order, and the most recent events, oldest first.
-    pub fn agents_and_events(&self, now: Wall) -> (Vec<AgentStatus>, Vec<Arc<Event>>) {
-        (agent_statuses(self, now), self.events.after(0))
+    /// Returns the status of each agent, in fleet file order.
+    pub fn agent_statuses(&self, now: Wall) -> Vec<AgentStatus> {
+        let mut blindness = self.blindness_notes(now);
+        let names = Names { audience: &Selection::default(), titles: Some(&self.titles) };
+        let mut agents = Vec::new();
+        for agent in self.agents.iter() {
+            let line = self.agents.line(agent.no, now);
+            let loss = self.rows.probed_by(agent.no).map(|row| row.current().loss().share());
+            let path = agent.path().filter(|_| agent.is_connected());
+            agents.push(AgentStatus {
+                name: agent.name.clone(),
+                title: names.site(agent.name.as_str()).to_string(),
+                is_only_site: self.agents.all().len() == 1,
+                managers_outage: None,
+                link: agent.link.clone(),
+                uplink_down: agent.uplink_down,
+                has_reported: agent.newest.is_some() || agent.awaited_record.is_some(),
+                is_lost: agent.uplink_down.is_some() || is_away(agent, now),
+                loss: if line.state == LineState::Unknown {
+                    loss.sum()
+                } else {
+                    line.quality.loss()
+                },
+                blindness: blindness.remove(&agent.name).unwrap_or_default(),
+                is_guessing: path.is_some_and(|path| path.guessing)
+                    && needs_anchors(&self.rows, agent),
+                is_line_unmonitored: line.needs_public_target
+                    && agent.history.lan_address().is_some()
+                    && needs_anchors(&self.rows, agent),
+                line,
+                note: agent.note.clone(),
+                is_muted: agent.muted.is_some(),
+                is_in_maintenance: agent.muted == Some(Cause::Maintenance),
+                lost_target_since: lost_target_since(self, agent),
+                is_alert_held: agent.is_alert_held(now),
+                instability: instability(agent, now),
+                line_alert: agent.site.line.0.and_then(|it| it.condition.grade()),
+            });
+        }
+
+        let own = agents.iter().find(|agent| agent.name.names_built_in());
+        let outage = own.and_then(|own| Some(own.outage()?.clause(own.place())));
+        for agent in agents.iter_mut().filter(|agent| agent.line.is_manager_offline) {
+            agent.managers_outage.clone_from(&outage);
+        }
+        agents
     }
 
     /// Returns the overall status that screens show for each of `targets`, with `None` for unknown names.
@@ -456,50 +498,6 @@ impl Board {
 fn is_away(agent: &LiveAgent, now: Wall) -> bool {
     let link = agent.link.as_ref();
     link.is_some_and(|link| !link.connected && now.since(link.since) >= MIN_DISCONNECTED_TIME)
-}
-
-/// Returns the status of each agent, in fleet file order.
-fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
-    let mut blindness = board.blindness_notes(now);
-    let names = Names { audience: &Selection::default(), titles: Some(&board.titles) };
-    let mut agents = Vec::new();
-    for agent in board.agents.iter() {
-        let line = board.agents.line(agent.no, now);
-        let loss = board.rows.probed_by(agent.no).map(|row| row.current().loss().share());
-        let path = agent.path().filter(|_| agent.is_connected());
-        agents.push(AgentStatus {
-            name: agent.name.clone(),
-            title: names.site(agent.name.as_str()).to_string(),
-            is_only_site: board.agents.all().len() == 1,
-            managers_outage: None,
-            link: agent.link.clone(),
-            uplink_down: agent.uplink_down,
-            has_reported: agent.newest.is_some() || agent.awaited_record.is_some(),
-            is_lost: agent.uplink_down.is_some() || is_away(agent, now),
-            loss: if line.state == LineState::Unknown { loss.sum() } else { line.quality.loss() },
-            blindness: blindness.remove(&agent.name).unwrap_or_default(),
-            is_guessing: path.is_some_and(|path| path.guessing)
-                && needs_anchors(&board.rows, agent),
-            is_line_unmonitored: line.needs_public_target
-                && agent.history.lan_address().is_some()
-                && needs_anchors(&board.rows, agent),
-            line,
-            note: agent.note.clone(),
-            is_muted: agent.muted.is_some(),
-            is_in_maintenance: agent.muted == Some(Cause::Maintenance),
-            lost_target_since: lost_target_since(board, agent),
-            is_alert_held: agent.is_alert_held(now),
-            instability: instability(agent, now),
-            line_alert: agent.site.line.0.and_then(|it| it.condition.grade()),
-        });
-    }
-
-    let own = agents.iter().find(|agent| agent.name.names_built_in());
-    let outage = own.and_then(|own| Some(own.outage()?.clause(own.place())));
-    for agent in agents.iter_mut().filter(|agent| agent.line.is_manager_offline) {
-        agent.managers_outage.clone_from(&outage);
-    }
-    agents
 }
 
 /// Sums up the same outages as the warning that a site is unstable, while it is.

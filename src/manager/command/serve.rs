@@ -254,7 +254,7 @@ fn log_local_probing_hint(core: &Core) -> bool {
         return false;
     }
     let now = core.now();
-    let (agents, _) = core.board().agents_and_events(now);
+    let agents = core.board().agent_statuses(now);
     status::local_probing_hint(core, &agents).map(log::line).is_some()
 }
 

@@ -316,7 +316,7 @@ impl Core {
 
     /// Returns the quality of each connected agent's line since its last record.
     pub fn unfinished_minutes(&self) -> Vec<(Name, LineQuality)> {
-        let (agents, _) = self.board().agents_and_events(self.now());
+        let agents = self.board().agent_statuses(self.now());
         let connected = agents.into_iter().filter(|agent| agent.is_connected());
         let minutes = connected.filter_map(|agent| Some((agent.name, agent.link?.line?.quality?)));
         minutes.filter(|(_, quality)| !quality.private).collect()

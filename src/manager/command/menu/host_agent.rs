@@ -226,7 +226,7 @@ impl Menu<'_> {
     fn connected_agents(&self) -> Vec<Name> {
         let Some(core) = self.core else { return Vec::new() };
         let now = core.now();
-        let (agents, _) = core.board().agents_and_events(now);
+        let agents = core.board().agent_statuses(now);
         agents.into_iter().filter(|agent| agent.is_connected()).map(|agent| agent.name).collect()
     }
 

@@ -80,7 +80,7 @@ fn bottom_rows(size: Size) -> usize {
 
 /// Returns the number of sites to show. They get the lines that the targets leave, and at least a third.
 fn site_rows(board: &Board, now: Wall, size: Size) -> usize {
-    let (agents, _) = board.agents_and_events(now);
+    let agents = board.agent_statuses(now);
     if !agents.iter().any(sites::is_line_known) {
         return 0;
     }

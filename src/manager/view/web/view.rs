@@ -149,7 +149,8 @@ impl View {
         let target_names = positions.iter().map(|&position| &names.fleet.targets[position].name);
         let board = core.board();
         let states = board.states(target_names, now);
-        let (agents, events) = board.agents_and_events(now);
+        let agents = board.agent_statuses(now);
+        let events = board.events_after(0);
         drop(board);
 
         let mut targets = Vec::new();
