@@ -460,7 +460,7 @@ impl Fleet {
 
     /// Returns whether `patterns` name the site of `agent`, or select one of its groups.
     pub(crate) fn selects_site(&self, patterns: &[Pattern], agent: &Name) -> bool {
-        patterns.contains(&Pattern::of_site(agent.as_str()))
+        patterns.contains(&Pattern::of_site(agent))
             || self.groups_of(agent).iter().any(|group| selects_group(patterns, group))
     }
 

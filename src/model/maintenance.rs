@@ -53,7 +53,7 @@ impl Pattern {
     }
 
     /// Returns the pattern that stands for the site of `agent` in a silence. It matches no target.
-    pub fn of_site(agent: &str) -> Pattern {
+    pub fn of_site(agent: impl fmt::Display) -> Pattern {
         Pattern(format!("{AGENT}{agent}").into())
     }
 

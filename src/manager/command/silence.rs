@@ -131,7 +131,7 @@ fn resolve_lifted(words: &[String], fleet: &Fleet, muted: &[MutePeriod]) -> Resu
             patterns.extend(resolve_silenced(from_ref(word), fleet)?);
             continue;
         };
-        let candidates = [site_pattern(fleet, agent), Pattern::of_site(agent.as_str())];
+        let candidates = [site_pattern(fleet, agent), Pattern::of_site(agent)];
         if !candidates.iter().any(is_silenced) {
             return Err(Error::new(format!("there is no silence of the site {}", escape(word))));
         }
@@ -167,7 +167,7 @@ fn unmuted_sites_hint(patterns: &[Pattern], fleet: &Fleet) -> String {
     let mut missing = BTreeSet::new();
     for agent in fleet.all_agents().filter(|agent| !agent.is_implied) {
         let groups = fleet.groups_of(&agent.name);
-        let site = Pattern::of_site(agent.name.as_str());
+        let site = Pattern::of_site(&agent.name);
         if !patterns.contains(&site) && !groups.iter().any(|group| selects_group(patterns, group)) {
             missing.insert(if groups.is_empty() {
                 site.to_string()

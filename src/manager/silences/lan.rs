@@ -24,7 +24,7 @@ pub enum Whereabouts<'a> {
 
 /// Returns the pattern that stands for the whole site of `agent`: its own group, if it has one.
 pub fn site_pattern(fleet: &Fleet, agent: &Name) -> Pattern {
-    fleet.own_group(agent).map_or_else(|| Pattern::of_site(agent.as_str()), Pattern::of_group)
+    fleet.own_group(agent).map_or_else(|| Pattern::of_site(agent), Pattern::of_group)
 }
 
 impl Silences {

@@ -304,7 +304,7 @@ fn time_parameter(request: &Request, name: &str, now: Wall, zone: &Zone) -> Resu
 fn silenced_pattern(names: &DisplayNames, text: &str) -> Result<Pattern> {
     let text = names.resolve_pseudonym(text);
     let pattern = if let Some(agent) = text.strip_prefix(AGENT) {
-        agent.parse().map(|agent: Name| Pattern::of_site(agent.as_str()))
+        agent.parse::<Name>().map(Pattern::of_site)
     } else if let Some(group) = text.strip_prefix(GROUP) {
         group.parse().map(|group| Pattern::of_group(&group))
     } else {

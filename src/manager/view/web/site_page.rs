@@ -148,7 +148,7 @@ fn add_silences(page: &mut Page, view: &View, operator: &OperatorView, agent: &A
         silence.from <= view.now
             && groups.iter().any(|group| selects_group(&silence.targets, group))
     });
-    let own = [pattern, Pattern::of_site(agent.name.as_str())];
+    let own = [pattern, Pattern::of_site(&agent.name)];
     silence::add_current(page, view, &own, wider.filter(|_| agent.is_muted));
 }
 
