@@ -339,6 +339,11 @@ fn recent_stats(rows: &[&RowStatus]) -> RecentStats {
 }
 
 impl<'a> TargetStatus<'a> {
+    /// Returns the most recently probed of the rows that are in the target's state.
+    pub fn latest_row(&self) -> Option<&'a RowStatus> {
+        self.rows.iter().copied().filter(|row| row.state == self.state).max_by_key(|row| row.at)
+    }
+
     /// Returns the target's row for `agent`, if that probes it.
     pub fn row_of(&self, agent: &Name) -> Option<&'a RowStatus> {
         self.rows.iter().copied().find(|row| row.agent == *agent)

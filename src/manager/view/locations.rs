@@ -91,9 +91,7 @@ pub fn latest_latency(row: &RowStatus) -> Option<u64> {
 
 /// Returns the [`latest_latency`] of a target that is up or slow.
 pub fn current_latency(target: &TargetStatus<'_>) -> Option<u64> {
-    let agreeing = target.rows.iter().filter(|row| row.state == target.state);
-    let latest = agreeing.max_by_key(|row| row.at)?;
-    latest_latency(latest).filter(|_| target.state.responds())
+    latest_latency(target.latest_row()?).filter(|_| target.state.responds())
 }
 
 /// A row of the matrix: one target.

@@ -282,8 +282,7 @@ fn latest_check_time(target: &TargetStatus<'_>, index: &AgentIndex<'_>) -> Optio
 /// Returns how long the latest check took, in microseconds. That is read as the target's present
 /// latency, so a failed or an old check has none.
 fn latest_duration(target: &TargetStatus<'_>) -> Option<u64> {
-    let agreeing = target.rows.iter().filter(|row| row.state == target.state);
-    let latest = agreeing.max_by_key(|row| row.at)?;
+    let latest = target.latest_row()?;
     latest.us.filter(|_| latest.why.is_none() && target.state.responds())
 }
 
