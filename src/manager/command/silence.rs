@@ -166,14 +166,10 @@ fn unmuted_sites_hint(patterns: &[Pattern], fleet: &Fleet) -> String {
     }
     let mut missing = BTreeSet::new();
     for agent in fleet.all_agents().filter(|agent| !agent.is_implied) {
-        let groups = fleet.groups_of(&agent.name);
-        let site = Pattern::of_site(&agent.name);
-        if !patterns.contains(&site) && !groups.iter().any(|group| selects_group(patterns, group)) {
-            missing.insert(if groups.is_empty() {
-                site.to_string()
-            } else {
-                "'group:*'".to_string()
-            });
+        if !fleet.selects_site(patterns, &agent.name) {
+            let site = Pattern::of_site(&agent.name);
+            let has_no_group = fleet.groups_of(&agent.name).is_empty();
+            missing.insert(if has_no_group { site.to_string() } else { "'group:*'".to_string() });
         }
     }
     if missing.is_empty() {

@@ -86,7 +86,7 @@ impl ProbeCounts {
         self.outage_failures += other.outage_failures;
         self.latencies.merge(&other.latencies);
         self.untimed += other.untimed;
-        self.loss = [self.loss, other.loss].into_iter().sum();
+        self.add_loss(other.loss);
     }
 
     pub fn succeeded(&self) -> u64 {

@@ -157,12 +157,11 @@ impl View {
         for (position, state) in positions.iter().copied().zip(states) {
             // A target briefly has no state while a new fleet is applied.
             let Some(mut overall) = state else { continue };
+            let config = &names.fleet.targets[position];
             if !is_operator {
-                let name = &names.fleet.targets[position].name;
-                let since = overall.since.map(|since| names.visible_from(name, since));
+                let since = overall.since.map(|since| names.visible_from(&config.name, since));
                 overall = OverallStatus { since, ..without_locations(overall) };
             }
-            let config = &names.fleet.targets[position];
             let site = operator.as_ref().and_then(|it| it.devices.site_of(&config.name));
             let section = section_of(config, site, &names.fleet);
             targets.push(ListedTarget { position, section, overall });
