@@ -166,8 +166,16 @@ impl LiveAgent {
         self.track_unevaluated(epoch, record.seq, at.min(now));
         self.newest = Some((epoch, record.seq));
         self.matcher.observe(epoch, record, at, &mut |_, _| None);
-        let row =
-            rows.apply_record(self.no, &mut self.router, &self.matcher, record, manager_time, now);
+        let link = self.link.as_ref().filter(|link| link.connected);
+        let connected_at = link.map_or(Wall(0), |link| link.since);
+        let row = rows.apply_record(
+            (self.no, connected_at),
+            &mut self.router,
+            &self.matcher,
+            record,
+            manager_time,
+            now,
+        );
 
         let Some((awaited_epoch, awaited_seq)) = self.awaited_record else { return row };
         if awaited_epoch == epoch && record.seq >= awaited_seq {

@@ -10,6 +10,9 @@
 //! history keeps those results, but they say nothing about the address that is displayed. Records name only
 //! a host and a port, so a new check counts from the agent's `began` record, or from its confirmation
 //! of the configuration.
+//!
+//! Results from the time before the agent reconnected still count as the target's past, or an edit would hide
+//! an outage that the report lists.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -268,7 +271,8 @@ impl LiveRow {
         }
     }
 
-    /// Follows the address and check of the agent's results, and returns whether `update` should be applied.
+    /// Follows the address and check of the agent's results, and returns whether `update` is about
+    /// those that the target had at the time `at`.
     pub fn follow_address(
         &mut self,
         at: Wall,
@@ -276,15 +280,14 @@ impl LiveRow {
         matcher: &Matcher,
         configured_since: Option<Wall>,
     ) -> bool {
+        let mut is_current_check = true;
         let former = match update {
             RowUpdate::Timeline(RowRecord::Began { resumed: false, .. }, _) => {
                 self.confirm_edit_by(at.offset_by(MAX_CLOCK_SKEW_MS));
                 return true;
             }
             RowUpdate::Timeline(RowRecord::Result { .. }, sample) => {
-                if !self.follow_check(at, configured_since) {
-                    return false;
-                }
+                is_current_check = self.follow_check(at, configured_since);
                 let name = sample.map_or(&self.target.name, |sample| &sample.target);
                 matcher.address(name).and_then(|address| self.as_former(address))
             }
@@ -295,7 +298,7 @@ impl LiveRow {
         if self.present.is_none() {
             self.set_former_address(former);
         }
-        former.is_none() || !self.had_moved_by(at)
+        is_current_check && (former.is_none() || !self.had_moved_by(at))
     }
 
     pub fn is_paused(&self) -> bool {
@@ -720,7 +723,7 @@ impl LiveRow {
         let mut timeline = timeline.clone();
         let moved_at = self.former_address.as_ref().and(self.trust.moved_at);
         if let Some(at) = moved_at.or(self.pending_edit).filter(|at| *at < stale_at) {
-            timeline.record_unknown(at);
+            timeline.record_unknown(timeline.last.map_or(at, |last| last.max(at)));
         }
         if is_stale {
             timeline.mark_stale(stale_at);

@@ -173,11 +173,11 @@ impl Rows {
         }
     }
 
-    /// Applies a record of `agent` to the rows that it concerns. If the record is a result, returns
+    /// Applies a record of `agent`, whose connection began at `connected_at`, to the rows that it concerns. If the record is a result, returns
     /// its row.
     pub fn apply_record<'c>(
         &mut self,
-        agent: AgentNo,
+        (agent, connected_at): (AgentNo, Wall),
         router: &mut RecordRouter,
         matcher: &'c Matcher,
         record: &Record,
@@ -193,7 +193,8 @@ impl Rows {
         };
         let update = |RowRef { key, .. }: RowRef<'_, RowNo>, at, update: RowUpdate<'_>| {
             let row = &mut self.rows[key];
-            if row.follow_address(at, &update, matcher, self.configured_since[agent]) {
+            let is_current = row.follow_address(at, &update, matcher, self.configured_since[agent]);
+            if is_current || at < connected_at {
                 if matches!(update, RowUpdate::Timeline(_, Some(_))) && !row.ignores(at) {
                     result_row = Some(key);
                 }

@@ -45,7 +45,7 @@ impl Play {
     }
 
     /// Settles the board. Returns the outages that receivers are notified of: `web 10-40`.
-    fn ended(&mut self, second: u64) -> Vec<String> {
+    pub(super) fn ended(&mut self, second: u64) -> Vec<String> {
         self.settle(second);
         let ended = BoardView { board: &self.board, now: at(second) }.finished_outages_after(0);
         let second = |at: Wall| (at.0 - 1_000_000_000) / 1000;

@@ -449,6 +449,39 @@ fn a_result_is_not_shown_under_a_path_that_was_not_probed() {
 }
 
 #[test]
+fn an_edit_while_the_agent_is_away_hides_no_outage() {
+    let edits: [(fn(&mut Play, u64), &str); 2] = [
+        (|play, second| play.set_path(second, "/new"), "10.0.0.7:1"),
+        (|play, second| play.move_db(second, "10.0.0.8:1"), "10.0.0.8:1"),
+    ];
+    for (edit, address) in edits {
+        for (step, edited_in) in [(10, 2), (10, 10), (300, 2), (300, 10)] {
+            let [unedited, edited] = [false, true].map(|is_edited| {
+                let mut play = Play::with_url(step);
+                play.link("a", step + 1, false);
+                if is_edited {
+                    edit(&mut play, edited_in * step + 1);
+                }
+                let back = 20 * step + 1;
+                play.link("a", back, true);
+                for round in 2..=20 {
+                    play.seq += 1;
+                    let failure = (5..15).contains(&round).then_some("refused");
+                    let result = record(play.seq, round * step, "db", 1_000, failure);
+                    play.board.record(&name("a"), E, &result, |at| at, at(back));
+                }
+                assert_eq!(play.verdict(back, "db") == State::Unknown, is_edited);
+                play.begin_at(back + 1, if is_edited { address } else { "10.0.0.7:1" });
+                play.one(back + 2, "a", "db", true);
+                play.ended(back + 3)
+            });
+            assert_eq!(unedited[1..], [format!("db {}-{}", 5 * step, 15 * step)]);
+            assert_eq!(edited, unedited, "{address}, every {step} s, in round {edited_in}");
+        }
+    }
+}
+
+#[test]
 fn a_path_that_was_edited_while_the_manager_was_stopped_is_unknown_until_it_is_probed() {
     for is_applied in [false, true] {
         let mut play = Play::with_url(10);
