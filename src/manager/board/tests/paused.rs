@@ -450,7 +450,8 @@ fn a_result_is_not_shown_under_a_path_that_was_not_probed() {
 
 #[test]
 fn an_edit_while_the_agent_is_away_hides_no_outage() {
-    let edits: [(fn(&mut Play, u64), &str); 2] = [
+    type Edit = fn(&mut Play, u64);
+    let edits: [(Edit, &str); 2] = [
         (|play, second| play.set_path(second, "/new"), "10.0.0.7:1"),
         (|play, second| play.move_db(second, "10.0.0.8:1"), "10.0.0.8:1"),
     ];
