@@ -427,6 +427,7 @@ def test_user_is_undisturbed(browser, scene):
     browser.looks(1280, "light")
     scene.toggle("camera", "nas", "till")
     browser.go(f"http://{scene.base}/")
+    until("the banner names till", lambda: browser.js("return !!document.querySelector('.problem a[href$=till]')"))
     browser.js("getSelection().selectAllChildren(document.querySelector('.problem a[href$=till]'))")
     browser.wait_for_change("#verdict")
     scene.toggle("attic")
