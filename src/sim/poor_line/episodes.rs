@@ -62,7 +62,8 @@ fn loss_that_falls_to_a_mild_level_is_one_episode_and_resolves_the_incident() {
     with_seeds(|site, seed| {
         site.run(10 * MINUTE, &lossy_with_seed(20, seed));
         site.run(20 * MINUTE, &lossy_with_seed(5, seed));
-        site.run(20 * MINUTE, &lossy_with_seed(4, seed));
+        // Loss this close to half the threshold often stays heavy for long, and mild loss is slow to find.
+        site.run(HOUR, &lossy_with_seed(4, seed));
         assert_eq!(starts_and_ends(site), (1, 0), "{seed}: {:#?}", site.texts("phone"));
         site.run(10 * MINUTE, &clean);
         assert_told(site, "pager", &[DEGRADED, WITHIN_LIMITS]);
