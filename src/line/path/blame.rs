@@ -84,7 +84,9 @@ impl Judge<'_> {
             return Some(Cause::Network);
         }
         let is_known_to_be_down = counted >= LOSSY_MISSES_MIN
-            || (counted >= CONFIRMED_AFTER && !self.may_be_packet_loss(probe));
+            || (counted >= CONFIRMED_AFTER
+                && !self.may_be_packet_loss(probe)
+                && !self.may_be_ping_limit(probe));
         is_known_to_be_down.then_some(Cause::Target)
     }
 
@@ -117,8 +119,7 @@ impl Judge<'_> {
 
     /// Rules on the oldest probe in `queue`, if the agent's own pings may have exceeded a router's limit.
     fn rule_on_ping_limit(&self, queue: &VecDeque<HeldProbe>, now: Mono) -> Option<Ruling> {
-        let peer = self.evidence.peers().target(queue[0].target)?;
-        if peer.ping_rate == 0.0 || peer.counted >= CONFIRMED_AFTER {
+        if !self.depends_on_ping_limit(queue[0].target) {
             return None;
         }
         let budget = self.meter.budget();
@@ -130,6 +131,21 @@ impl Judge<'_> {
             budget.may_have_dropped(held.started) && now.since(held.started) < BURST_WITHIN
         });
         awaits_burst.then_some(Ruling::Wait)
+    }
+
+    /// Returns whether a router's limit on pings may explain the failure of `probe`.
+    fn may_be_ping_limit(&self, probe: &HeldProbe) -> bool {
+        let budget = self.meter.budget();
+        self.depends_on_ping_limit(probe.target)
+            && (budget.may_have_dropped(probe.started)
+                || budget.dropped_until(probe.started, probe.took).is_some())
+    }
+
+    /// Returns whether `target` is pinged across the line, and has not failed often enough to be down by
+    /// default. Until then, pings that a router drops must not count against it.
+    pub fn depends_on_ping_limit(&self, target: usize) -> bool {
+        let peer = self.evidence.peers().target(target);
+        peer.is_some_and(|peer| peer.ping_rate > 0.0 && peer.counted <= CONFIRMED_AFTER)
     }
 
     /// Rules on the oldest probe in `queue`, whose failures reach into a `cause` that lasted `until` then. It is

@@ -301,7 +301,8 @@ impl<T> PathMonitor<T> {
             self.addresses.start(now);
             if probe.pings > 0 && address.is_public() {
                 self.meter.budget_mut().charge(probe.pings, now);
-                if probe.response == Response::Unanswered && !self.is_down(probe.target) {
+                let is_unanswered = probe.response == Response::Unanswered;
+                if is_unanswered && self.judge().depends_on_ping_limit(probe.target) {
                     self.meter.budget_mut().record_failure(probe.started);
                 }
             }
