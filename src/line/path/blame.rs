@@ -32,6 +32,11 @@ pub(super) const CONFIRMED_AFTER: u32 = 2;
 const STRAY_LOSS_EXPLAINS: Duration = Duration::from_secs(45);
 /// The longest wait for the burst that shows whether a router has dropped a target's pings.
 const BURST_WITHIN: Duration = Duration::from_secs(20);
+/// On a lossy line, retries can exceed a router's limit, which then drops the pings of the same target
+/// in each interval. After this many misses, its rechecks therefore don't wait for the budget.
+const URGENT_RECHECK_AFTER: usize = 4;
+/// Such a target is blamed only after this many misses. The rechecks make up for the delay.
+const LIMITED_MISSES_MIN: u32 = 8;
 
 /// What has caused the outcome of a probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -188,13 +193,23 @@ impl Judge<'_> {
         let has_responded = held_misses < queue.len();
         // The first failures may have been counted before the loss was noticed.
         let misses = self.counted(probe.target) as usize + held_misses;
-        if misses >= LOSSY_MISSES_MIN as usize {
+        let is_limited =
+            self.meter.budget().free_at().is_some() && self.depends_on_ping_limit(probe.target);
+        let misses_min = if is_limited { LIMITED_MISSES_MIN } else { LOSSY_MISSES_MIN };
+        if misses >= misses_min as usize {
             Ruling::Release(Cause::Target)
         } else if has_responded {
             Ruling::Release(Cause::Network)
         } else {
             Ruling::Recheck
         }
+    }
+
+    /// Returns whether a target with this `queue` is so close to being blamed that its recheck must not wait
+    /// for the budget for pings.
+    pub fn is_recheck_urgent(&self, queue: &VecDeque<HeldProbe>) -> bool {
+        let misses = self.counted(queue[0].target) as usize + queue.len();
+        self.meter.budget().free_at().is_some() && misses >= URGENT_RECHECK_AFTER
     }
 
     /// Returns whether an interruption or packet loss may explain the failure of `probe`.

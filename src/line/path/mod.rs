@@ -260,6 +260,9 @@ impl<T> PathMonitor<T> {
     /// Returns when the budget for pings allows the next recheck of `target`, if it applies to that.
     pub fn ping_allowed_at(&self, target: usize) -> Option<Mono> {
         let free_at = self.meter.budget().recheck_at()?;
+        if self.held.probes_of(target).is_some_and(|queue| self.judge().is_recheck_urgent(queue)) {
+            return None;
+        }
         (self.evidence.peers().target(target)?.ping_rate > 0.0).then_some(free_at)
     }
 

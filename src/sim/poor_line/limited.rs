@@ -168,6 +168,28 @@ fn cuts_and_loss_are_announced_in_time_at_sites_with_ping_targets() {
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn on_a_lossy_line_behind_a_limit_only_a_dead_target_is_blamed() {
+    let mut faults = Vec::new();
+    for burst in [5, 50] {
+        faults.extend(find_faults(SIX, Some(burst), |site, seed| {
+            let rng = std::cell::RefCell::new(SeededRng::new(seed));
+            let line = |_| (rng.borrow_mut().below(100) >= 30).then_some(20);
+            site.run(30 * MINUTE, &line);
+            let false_outages = site.report().outages;
+            site.told.clear();
+            site.dead = vec![address((seed % 6) as u8).into()];
+            site.run(2 * MINUTE, &line);
+            let texts = site.texts("phone");
+            let is_announced = texts.iter().any(|text| text.contains("down from shop"));
+            let is_right = false_outages.is_empty() && is_announced;
+            (!is_right).then(|| format!("{false_outages:?}: {texts:?}"))
+        }));
+    }
+    assert!(faults.is_empty(), "{faults:#?}");
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn loss_behind_a_limit_ends_when_the_line_recovers() {
     let mut faults = Vec::new();
     for (burst, percent) in [(5, 30), (5, 60), (50, 30)] {
