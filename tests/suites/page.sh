@@ -7,7 +7,7 @@ set -eu
 cd "$(dirname "$0")/../.."
 
 # Exact versions, because another one may format differently or have new rules. They are downloaded only once.
-packages='@biomejs/biome@2.6.12 axe-core@4.14.1'
+packages='@biomejs/biome@2.6.13 axe-core@4.14.2'
 tools=$PWD/target/page-tools
 if [ "$(cat "$tools/installed" 2>/dev/null)" != "$packages" ]; then
     mkdir -p "$tools"
