@@ -1,14 +1,14 @@
 #!/bin/sh
 # Builds dynamically linked programs for one of Debian's architectures:
 #   sh docs/packaging/dynamic.sh amd64|arm64|armhf [CARGO WORDS...]
-# Uses Debian's cross compilers, glibc and Rust 1.85, the minimum supported version (see debian-rust.sh). The programs
-# require Debian 12 or later. CARGO WORDS replace the default build command. Prints the output directory when done.
+# Uses rustup, and Debian's cross compilers and glibc. The programs require the Debian release that built them, or a
+# later one. CARGO WORDS replace the default build command. Prints the output directory when done.
 set -eu
 
 arch=${1:?usage: sh docs/packaging/dynamic.sh amd64|arm64|armhf [CARGO WORDS...]}
 shift
 cd "$(dirname "$0")/../.."
-. docs/packaging/debian-rust.sh
+out=$PWD/target/dynamic
 
 case $arch in
 amd64) target=x86_64-unknown-linux-gnu linker=gcc emulator=env machine="3e 00" ;;
@@ -18,11 +18,14 @@ armhf) target=armv7-unknown-linux-gnueabihf linker=arm-linux-gnueabihf-gcc emula
 esac
 variable=CARGO_TARGET_$(echo "$target" | tr 'a-z-' 'A-Z_')
 . docs/packaging/remap.sh
+. docs/packaging/std.sh
+std=$(add_std "$target")
 
 [ $# -gt 0 ] || set -- build --profile dist --bins
-env RUSTC="$(remapped "$cache/rustc" "$cache/remapped")" CARGO_TARGET_DIR="$cache/dynamic" RUSTFLAGS= QEMU_LD_PREFIX="/usr/${linker%-gcc}" \
+# shellcheck disable=SC2086
+env $std RUSTC="$(remapped "$(rustup which rustc)" "$out")" CARGO_TARGET_DIR="$out" RUSTFLAGS= QEMU_LD_PREFIX="/usr/${linker%-gcc}" \
     "${variable}_LINKER=$linker" "${variable}_RUNNER=$emulator" CARGO_BUILD_TARGET="$target" cargo "$@" >&2
-bins=$cache/dynamic/$target/dist
+bins=$out/$target/dist
 if [ "$1" = build ]; then
     for program in tcpmon-server tcpmon-agent tcpmon-manager; do
         found=$(od -A n -t x1 -j 18 -N 2 "$bins/$program")

@@ -210,15 +210,17 @@ fn message(
 ) -> Notification {
     let subject = Subject::Manager(manager.clone());
     let absence = format_spaced_length(millis(now.since(since)));
-    let change;
-    let text;
-    if condition == Condition::Away {
-        change = Change::new(subject, Condition::Fine.since(since), condition.since(since));
-        text = format!("no contact with manager {manager} for {absence}, says {agent}");
+    let (change, text) = if condition == Condition::Away {
+        (
+            Change::new(subject, Condition::Fine.since(since), condition.since(since)),
+            format!("no contact with manager {manager} for {absence}, says {agent}"),
+        )
     } else {
-        change = Change::new(subject, Condition::Away.since(since), condition.since(now));
-        text = format!("manager {manager} is back after {absence}, says {agent}");
-    }
+        (
+            Change::new(subject, Condition::Away.since(since), condition.since(now)),
+            format!("manager {manager} is back after {absence}, says {agent}"),
+        )
+    };
     Notification {
         id: format!("{id:016x}"),
         at: now,

@@ -200,14 +200,14 @@ mod tests {
         let mut search = ForkSearch::new(&range, seq, acknowledged, is_current);
         let sum = |n: u64, side: &str| {
             let text = if n <= same { n.to_string() } else { format!("{n} {side}") };
-            Some(text).filter(|_| !unknown(n))
+            (!unknown(n)).then_some(text)
         };
         let mut questions = 0;
         while let Some(n) = search.next() {
             search.compare(n, sum(n, "a"), sum(n, "m"));
             questions += 1;
         }
-        (Some(search.last_common).filter(|_| search.is_forked), questions)
+        (search.is_forked.then_some(search.last_common), questions)
     }
 
     #[test]
@@ -219,7 +219,7 @@ mod tests {
                     for acknowledged in 0..=same {
                         let (found, questions) =
                             search((seq, last, same), acknowledged, true, |_| false);
-                        assert_eq!(found, Some(same).filter(|_| is_forked), "{seq} {last}");
+                        assert_eq!(found, is_forked.then_some(same), "{seq} {last}");
                         assert!(questions <= 7, "{questions}");
                     }
                 }

@@ -443,7 +443,7 @@ fn check_plain_seconds(
     range: RangeInclusive<Duration>,
 ) -> Option<Duration> {
     // The canonical form has no unit below a millisecond.
-    if range.contains(&duration) && duration.subsec_micros() % 1000 == 0 {
+    if range.contains(&duration) && duration.subsec_micros().is_multiple_of(1000) {
         return Some(duration);
     }
     let max = range.end().as_secs();

@@ -144,12 +144,14 @@ fn check_targets(fleet: &Fleet, target_index: &TargetIndex, problems: &mut Probl
         }
 
         let agent_count = target.probers().map_or(agents.len(), <[Name]>::len);
-        if let Some(DownWhen::AtLeast(quorum)) = target.settings.down_when {
-            if quorum as usize > agent_count {
-                problems.report(format_args!("targets[{index}].down_when"), || {
-                    format!("expected at most {agent_count}, the number of agents that probe this target")
-                });
-            }
+        if let Some(DownWhen::AtLeast(quorum)) = target.settings.down_when
+            && quorum as usize > agent_count
+        {
+            problems.report(format_args!("targets[{index}].down_when"), || {
+                format!(
+                    "expected at most {agent_count}, the number of agents that probe this target"
+                )
+            });
         }
 
         check_parents(fleet, index, target_index, problems);

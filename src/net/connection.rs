@@ -199,10 +199,11 @@ pub fn evaluate_delivery_tls(
     let Err(mut failure) = evaluate_tls(details, handshake, rule, false) else { return Ok(()) };
     let certificate = details.and_then(|details| details.certificate.as_ref());
     let trust = certificate.filter(|it| it.flaw.is_none()).and_then(|it| it.trust);
-    if rule == CertRule::Trusted && trust >= Some(Trust::UnknownAuthority) {
-        if let Some(cause) = CaStore::Configured.describe_override() {
-            failure.text += &format!("; {cause}");
-        }
+    if rule == CertRule::Trusted
+        && trust >= Some(Trust::UnknownAuthority)
+        && let Some(cause) = CaStore::Configured.describe_override()
+    {
+        failure.text += &format!("; {cause}");
     }
     Err(failure)
 }

@@ -48,7 +48,7 @@ fn new_fleet(seed: u64) -> Fleet {
         .map(|a| format!(r#"{{"name":"agent-{a}","address":"127.0.0.1:{}"}}"#, 1000 + a))
         .collect();
     let mut targets = fleet.operator.targets().join(",");
-    if seed % 2 == 0 {
+    if seed.is_multiple_of(2) {
         targets = targets.replace(r#""down_when":"majority""#, r#""down_when":2"#);
     }
     fleet.truth.fleet = format!(

@@ -116,7 +116,7 @@ fn latency(no: u32) -> Duration {
 /// every four.
 pub fn probe(address: &HostPort, now: Mono) -> (Duration, Option<FailureKind>) {
     let no = address.port - FIRST_PORT;
-    let is_down = (now.0 / 60_000_000 + u64::from(no)) % 4 == 0;
+    let is_down = (now.0 / 60_000_000 + u64::from(no)).is_multiple_of(4);
     (latency(no.into()), is_down.then_some(FailureKind::Refused))
 }
 

@@ -64,7 +64,7 @@ fn run_seed(seed: u64) -> CheckResult {
     if seed % 4 < 2 {
         fleet.operator.use_pauses_and_goals();
     }
-    let mut run = Run::new(fleet, seed % 2 == 0);
+    let mut run = Run::new(fleet, seed.is_multiple_of(2));
     run.play().map_err(|wrong| wrong.to_string())?;
     (0..run.fleet.managers.len()).try_for_each(|m| run.check(m))
 }

@@ -109,8 +109,9 @@ impl<R: Read> LineReader<R> {
 /// std's search, because the compiler vectorizes the test of a whole chunk.
 fn find_newline(bytes: &[u8]) -> Option<usize> {
     const CHUNK_BYTES: usize = 16;
-    let chunks_without_newline = bytes
-        .chunks_exact(CHUNK_BYTES)
+    let (chunks, _) = bytes.as_chunks::<CHUNK_BYTES>();
+    let chunks_without_newline = chunks
+        .iter()
         .take_while(|chunk| !chunk.iter().fold(false, |found, byte| found | (*byte == b'\n')))
         .count();
     let start = chunks_without_newline * CHUNK_BYTES;

@@ -133,7 +133,7 @@ pub fn answer(target: &Name) -> Body {
 pub fn sample(target: &Name, at: Wall, seq: u64) -> Sample {
     let noise = seq.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40;
     let us = 800 + noise % 400 + (noise % 17) * (noise % 13) * 10;
-    let failure = (noise % 200 == 0).then(|| Failure {
+    let failure = noise.is_multiple_of(200).then(|| Failure {
         why: FailureKind::Refused,
         text: "connect to 10.0.0.7:5432: refused".to_string(),
     });

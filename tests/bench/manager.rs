@@ -182,7 +182,7 @@ fn live(agents: &mut [Fake], targets: &[Name], long: Duration) {
                 agent.result(target, clock::wall());
             }
             agent.send();
-            if step / STEPS % 200 == 0 {
+            if (step / STEPS).is_multiple_of(200) {
                 agent.beat();
             }
         }

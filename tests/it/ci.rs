@@ -51,7 +51,7 @@ fn run_ci(args: &[&str], failing: &str) -> Finished {
         ("tests/filters.sh", ""),
         ("tests/isolate.sh", isolate),
         ("tests/suites/new.sh", ""),
-        ("Cargo.toml", "[package]\nversion = \"1.9.2\"\nrust-version = \"1.85\"\n"),
+        ("Cargo.toml", "[package]\nversion = \"1.9.2\"\nrust-version = \"1.100\"\n"),
     ];
     let dir = checkout(&[".ci/run"], &files);
     for suite in suites() {

@@ -431,7 +431,7 @@ fn an_archive_for_one_program_builds_no_other_and_spares_the_full_archive() {
     let source = env!("CARGO_MANIFEST_DIR");
     run(&mut session.shell(&format!("cd '{source}' && cp -r Makefile Cargo.toml docs ~"))).code(0);
     executable(&session.path("bin/rustup"), "#!/bin/sh\necho $HOME/bin/rustc\n");
-    executable(&session.path("bin/rustc"), "#!/bin/sh\necho rustc 1.85.0\n");
+    executable(&session.path("bin/rustc"), "#!/bin/sh\necho rustc 1.100.0\n");
     let cargo = r#"#!/bin/sh
         out=$CARGO_TARGET_DIR/aarch64-unknown-linux-musl/small
         for name in tcpmon-agent tcpmon-manager tcpmon-server; do
@@ -460,9 +460,9 @@ fn make_says_which_rust_it_needs() {
     let oldest = env!("CARGO_PKG_RUST_VERSION");
     for (cargo, is_enough) in [
         ("no-such-cargo", false),
-        ("echo cargo 1.65.0", false),
+        ("echo cargo 1.99.0", false),
         (&format!("echo cargo {oldest}.0"), true),
-        ("echo cargo 1.100.0-nightly", true),
+        ("echo cargo 1.101.0-nightly", true),
     ] {
         let done =
             run(session.shell(&format!("make build CARGO='{cargo}'")).env_remove("MAKEFLAGS"));

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests a Windows build under Wine, without access to this machine's files
 # Needs: gcc-mingw-w64-x86-64 wine wine64 openssl python3
-# It uses rustup's Windows target, or else builds std with Debian's Rust. ARGS= selects tests, as for `cargo test`.
+# It uses rustup's Windows target. ARGS= selects tests, as for `cargo test`.
 # Without ARGS, it runs those that differ most from Linux.
 set -eu
 
@@ -11,19 +11,8 @@ out=$PWD/target/portable
 target=x86_64-pc-windows-gnu
 
 # Make a debug build, as for the tests on Linux. A release build takes minutes.
-if rustup target add $target >/dev/null 2>&1; then
-    CARGO_TARGET_DIR=$out cargo build -q --bins --target $target
-else
-    . docs/packaging/debian-rust.sh
-    # Cargo can build std, but not the two startup objects that come with a prebuilt one.
-    objects=$cache/debian/usr/lib/rustlib/$target/lib
-    mkdir -p "$objects"
-    for object in rsbegin rsend; do
-        RUSTC_BOOTSTRAP=1 "$cache/rustc" --target $target --emit=obj -A warnings -o "$objects/$object.o" \
-            "$cache/debian/usr/lib/rustlib/src/rust/library/rtstartup/$object.rs"
-    done
-    RUSTC=$cache/rustc RUSTC_BOOTSTRAP=1 CARGO_TARGET_DIR=$out cargo build -q -Z build-std --bins --target $target
-fi
+rustup target add $target
+CARGO_TARGET_DIR=$out cargo build -q --bins --target $target
 
 . tests/rig.sh
 begin portable

@@ -196,10 +196,9 @@ pub fn read(name: &str, words: Vec<OsString>) -> Result<Invocation, String> {
 
     let mut names = command_line.options.iter().map(|(name, _)| *name);
     if let Some(info_option) = names.find(|name| ["-h", "--help", "-V", "--version"].contains(name))
+        && let Err(EarlyExit::Printed(text, _)) = cli::parse(&PROGRAM, vec![info_option.into()])
     {
-        if let Err(EarlyExit::Printed(text, _)) = cli::parse(&PROGRAM, vec![info_option.into()]) {
-            return Ok(Invocation::Print(text));
-        }
+        return Ok(Invocation::Print(text));
     }
 
     let mut check = default_check(service, name);

@@ -39,10 +39,10 @@ impl Prober {
             return;
         };
         self.record_last_run(&job.target.name, hash);
-        if let Some(delay) = self.heartbeats.next_change_in(hash) {
-            if delay < RECORD_INTERVAL {
-                self.poll_within(job.slot, delay);
-            }
+        if let Some(delay) = self.heartbeats.next_change_in(hash)
+            && delay < RECORD_INTERVAL
+        {
+            self.poll_within(job.slot, delay);
         }
         self.heartbeats.save(hash);
     }

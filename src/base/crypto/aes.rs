@@ -25,7 +25,7 @@ impl Aes {
     /// Expands a key of 16 or 32 bytes.
     pub fn new(key: &[u8]) -> Aes {
         let mut rounds = Vec::new();
-        for words in expand_key(key).chunks_exact(4) {
+        for words in expand_key(key).as_chunks::<4>().0 {
             let block = std::array::from_fn(|index| words[index / 4].to_le_bytes()[index % 4]);
             rounds.push(to_bitsliced(&[block; BLOCKS]));
         }
@@ -44,8 +44,7 @@ impl Aes {
 
 /// Expands the key into the little-endian words of all round keys.
 fn expand_key(key: &[u8]) -> Vec<u32> {
-    let word = |bytes: &[u8]| u32::from_le_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]);
-    let mut words: Vec<u32> = key.chunks_exact(4).map(word).collect();
+    let mut words: Vec<u32> = key.as_chunks().0.iter().copied().map(u32::from_le_bytes).collect();
     let key_words = words.len();
     let mut round_constant = 1;
     // AES has `key_words + 6` rounds. It needs a four-word key for each, and an initial one.

@@ -9,14 +9,13 @@ use super::hmac::constant_time_eq;
 pub fn base64_encode(bytes: &[u8], out: &mut Vec<u8>) {
     let start = out.len();
     out.resize(start + bytes.len().div_ceil(3) * 4, 0);
-    let whole = bytes.chunks_exact(3);
-    let rest = whole.remainder();
-    let mut groups = out[start..].chunks_exact_mut(4);
-    for (triple, group) in whole.zip(&mut groups) {
-        group.copy_from_slice(&to_sextets([triple[0], triple[1], triple[2]]));
+    let (triples, rest) = bytes.as_chunks();
+    let (groups, _) = out[start..].as_chunks_mut();
+    for (triple, group) in triples.iter().zip(&mut *groups) {
+        *group = to_sextets(*triple);
     }
-    if let (Some(group), [first, ..]) = (groups.next(), rest) {
-        group.copy_from_slice(&to_sextets([*first, rest.get(1).copied().unwrap_or(0), 0]));
+    if let ([.., group], [first, ..]) = (groups, rest) {
+        *group = to_sextets([*first, rest.get(1).copied().unwrap_or(0), 0]);
     }
     // This is a pass of its own, so that the compiler can vectorise it.
     let (letters, padding) = out[start..].split_at_mut((bytes.len() * 4).div_ceil(3));
@@ -50,7 +49,7 @@ pub fn base64_decode(text: &[u8], out: &mut Vec<u8>) -> bool {
     let mut sextets = Vec::with_capacity(text.len());
     sextets.extend(letters.iter().map(|letter| decode_sextet(*letter)));
     sextets.resize(letters.len().next_multiple_of(4), 0);
-    for group in sextets.chunks_exact(4) {
+    for group in sextets.as_chunks::<4>().0 {
         let word = group.iter().fold(0, |word, sextet| word << 6 | u32::from(*sextet));
         out.extend_from_slice(&word.to_be_bytes()[1..]);
     }
@@ -122,7 +121,7 @@ mod tests {
         let sextet = |six: &[u8]| six.iter().fold(0, |n, bit| n << 1 | bit) << (6 - six.len());
         let mut text: String =
             bits.chunks(6).map(|six| char::from(ALPHABET[usize::from(sextet(six))])).collect();
-        while text.len() % 4 != 0 {
+        while !text.len().is_multiple_of(4) {
             text.push('=');
         }
         text

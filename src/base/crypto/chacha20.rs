@@ -35,8 +35,8 @@ impl ChaCha20 {
         let state = permute(self.next);
         let mut block = [0; BLOCK_LEN];
         let words = state.iter().zip(&self.next);
-        for (bytes, (word, start)) in block.chunks_exact_mut(4).zip(words) {
-            bytes.copy_from_slice(&word.wrapping_add(*start).to_le_bytes());
+        for (bytes, (word, start)) in block.as_chunks_mut().0.iter_mut().zip(words) {
+            *bytes = word.wrapping_add(*start).to_le_bytes();
         }
         self.next[COUNTER] = self.next[COUNTER].wrapping_add(1);
         block
@@ -55,8 +55,8 @@ impl ChaCha20 {
 }
 
 fn load_words(words: &mut [u32], bytes: &[u8]) {
-    for (word, bytes) in words.iter_mut().zip(bytes.chunks_exact(4)) {
-        *word = u32::from_le_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]);
+    for (word, bytes) in words.iter_mut().zip(bytes.as_chunks().0) {
+        *word = u32::from_le_bytes(*bytes);
     }
 }
 

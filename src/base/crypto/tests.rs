@@ -25,8 +25,8 @@ pub fn bytes(digits: &str) -> Vec<u8> {
         .filter(|c| !c.is_whitespace())
         .map(|c| c.to_digit(16).expect("a hexadecimal digit") as u8)
         .collect();
-    assert!(nibbles.len() % 2 == 0, "half a byte in {digits}");
-    nibbles.chunks_exact(2).map(|n| n[0] << 4 | n[1]).collect()
+    assert!(nibbles.len().is_multiple_of(2), "half a byte in {digits}");
+    nibbles.as_chunks().0.iter().map(|[high, low]| high << 4 | low).collect()
 }
 
 /// The same, exactly `N` bytes.

@@ -243,7 +243,7 @@ mod tests {
             push_f64(&mut out, value);
             assert_eq!(out, expected);
             let read = out.parse().ok().map(f64::to_bits);
-            assert_eq!(read, Some(value.to_bits()).filter(|_| value.is_finite()));
+            assert_eq!(read, value.is_finite().then_some(value.to_bits()));
         }
     }
 

@@ -151,10 +151,11 @@ fn edit_distance(a: &str, b: &str) -> usize {
     let common = a.bytes().zip(b.bytes()).take_while(|(x, y)| x == y).count();
     if let ([x, y, rest @ ..], [v, w, other @ ..]) =
         (&a.as_bytes()[common..], &b.as_bytes()[common..])
+        && x == w
+        && y == v
+        && rest == other
     {
-        if x == w && y == v && rest == other {
-            return 1;
-        }
+        return 1;
     }
     let mut row: Vec<usize> = (0..=b.len()).collect();
     for (i, x) in a.bytes().enumerate() {
@@ -170,7 +171,7 @@ fn edit_distance(a: &str, b: &str) -> usize {
 
 /// Truncates `text` to at most `max` bytes, at a character boundary.
 pub fn truncate(text: &str, max: usize) -> &str {
-    (0..=max.min(text.len())).rev().find_map(|end| text.get(..end)).unwrap_or_default()
+    &text[..text.floor_char_boundary(max)]
 }
 
 /// Joins the items of an iterator into one text, as `join` does for a slice.

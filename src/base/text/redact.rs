@@ -155,11 +155,11 @@ fn read_escaped(text: &str) -> Option<(char, usize)> {
 /// Reads the one to four `%HH` escapes that make up a UTF-8 character.
 fn read_percent_escape(text: &str) -> Option<(char, usize)> {
     let mut bytes = Vec::new();
-    for escape in text.as_bytes().chunks_exact(3).take(4) {
-        if escape[0] != b'%' {
+    for &[percent, high, low] in text.as_bytes().as_chunks().0.iter().take(4) {
+        if percent != b'%' {
             break;
         }
-        bytes.push(super::hex::decode_pair(escape[1], escape[2])?);
+        bytes.push(super::hex::decode_pair(high, low)?);
         if let Ok(decoded) = std::str::from_utf8(&bytes) {
             return Some((decoded.chars().next()?, 3 * bytes.len()));
         }

@@ -68,7 +68,7 @@ impl<'z> LocalTime<'z> {
     pub fn compact(self) -> String {
         if self.zone_label() == UTC {
             format_utc(self.at)
-        } else if self.local_s % 60 == 0 {
+        } else if self.local_s.is_multiple_of(60) {
             self.date_and_minute()
         } else {
             self.to_string()

@@ -236,7 +236,7 @@ fn parse_bytes(text: &str) -> Option<u64> {
 
 /// Formats a size in the largest unit that divides it exactly: `64KiB`, `1025B`, `0B`.
 pub(crate) fn format_size(bytes: u64) -> String {
-    let exact = SIZE_UNITS.into_iter().find(|(_, size)| bytes > 0 && bytes % size == 0);
+    let exact = SIZE_UNITS.into_iter().find(|(_, size)| bytes > 0 && bytes.is_multiple_of(*size));
     let (unit, unit_bytes) = exact.unwrap_or(("B", 1));
     format!("{}{unit}", bytes / unit_bytes)
 }

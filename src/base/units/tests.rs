@@ -279,7 +279,7 @@ fn times_are_utc() {
 
 #[test]
 fn every_date_of_400_years_is_right() {
-    let leap = |y: u64| y % 4 == 0 && (y % 100 != 0 || y % 400 == 0);
+    let leap = |y: u64| y.is_multiple_of(4) && (!y.is_multiple_of(100) || y.is_multiple_of(400));
     let (mut year, mut month, mut day) = (1970, 1, 1);
     for days in 0..146_097 {
         assert_eq!(civil_from_days(days), (year, month, day), "{days}");

@@ -130,10 +130,10 @@ impl Fleet {
             let placement = placements.of(target);
             let typo = target.group.as_ref().and_then(|group| misspelt.get(group));
             let is_unplaced = !placement.is_some_and(Placement::is_held);
-            if let Some(typo) = typo.filter(|_| is_unplaced) {
-                if !roster.left_out(target, placement).is_empty() {
-                    warnings.push(format!("{}: {typo}", target.name));
-                }
+            if let Some(typo) = typo.filter(|_| is_unplaced)
+                && !roster.left_out(target, placement).is_empty()
+            {
+                warnings.push(format!("{}: {typo}", target.name));
             }
             let warning = match placement.and_then(|placement| roster.warning(target, placement)) {
                 None if placement.is_some_and(|placement| placement.is_unconfirmed) => {

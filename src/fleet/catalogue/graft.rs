@@ -50,11 +50,11 @@ impl<'c> Graft<'c> {
     ) -> Vec<Change> {
         let mut translated = Vec::new();
         for change in &changes {
-            if let Change::Target(id, state) = change {
-                if !self.unknown.contains_key(id) {
-                    let new_id = TargetId::derive(&state.name, stamp);
-                    self.known.entry(*id).or_insert_with(|| (new_id, state.clone()));
-                }
+            if let Change::Target(id, state) = change
+                && !self.unknown.contains_key(id)
+            {
+                let new_id = TargetId::derive(&state.name, stamp);
+                self.known.entry(*id).or_insert_with(|| (new_id, state.clone()));
             }
         }
         for change in changes {

@@ -208,10 +208,10 @@ impl Catalogue {
 
         for (location, departed) in departures {
             let arrived = arrivals.get(&location).map(Vec::as_slice);
-            if let (&[existing], Some(&[index])) = (&departed[..], arrived) {
-                if self.is_same_service(existing, &fleet.targets[index]) {
-                    identities.assign(index, existing);
-                }
+            if let (&[existing], Some(&[index])) = (&departed[..], arrived)
+                && self.is_same_service(existing, &fleet.targets[index])
+            {
+                identities.assign(index, existing);
             }
         }
     }

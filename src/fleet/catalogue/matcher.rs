@@ -228,10 +228,11 @@ impl Matcher {
         // If a result from a summary record has no match, ignore the target's address and match by
         // name and time alone. A summary can include results from before the record in which the
         // agent reported a new address for the target.
-        if self.is_in_summary && found.target().is_none() {
-            if let Some(current) = current(&slot.assignments, at).next() {
-                return current.to_match(&self.catalogue, at);
-            }
+        if self.is_in_summary
+            && found.target().is_none()
+            && let Some(current) = current(&slot.assignments, at).next()
+        {
+            return current.to_match(&self.catalogue, at);
         }
         found
     }
@@ -382,10 +383,10 @@ impl Matcher {
         // Attribute the record to the next assignment only if the agent started probing after the
         // previous assignment ended. Otherwise the agent was merely still probing a target that was
         // no longer assigned to it.
-        if previous.is_none_or(|previous| probing.since >= Some(previous.span.until)) {
-            if let Some(next) = unfinished.iter().find(is_at_address) {
-                return next.to_match(catalogue, at);
-            }
+        if previous.is_none_or(|previous| probing.since >= Some(previous.span.until))
+            && let Some(next) = unfinished.iter().find(is_at_address)
+        {
+            return next.to_match(catalogue, at);
         }
         let is_forgotten = previous.is_some_and(|it| it.version(catalogue).is_forgotten);
         if is_forgotten { Match::Forgotten } else { Match::Unassigned }

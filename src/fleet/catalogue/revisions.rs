@@ -126,7 +126,7 @@ impl Catalogue {
             let key = (rewrite.at, rewrite.kind);
             let name = if target.is_forgotten() { target.name() } else { &target.label };
             if selection.matches((name, rewrite.group.as_ref())) {
-                let label = Some(&target.label).filter(|_| rewrite.kind != RevisionKind::Forgotten);
+                let label = (rewrite.kind != RevisionKind::Forgotten).then_some(&target.label);
                 revisions.entry(key).or_default().extend(label.filter(|_| !target.is_forgotten()));
             } else if matches!(rewrite.kind, RevisionKind::Merged | RevisionKind::Forgotten) {
                 let upstream = upstream.get_or_insert_with(|| self.upstream_of(&selected, period));

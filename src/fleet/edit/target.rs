@@ -61,10 +61,11 @@ impl Fleet {
 
         // A new schedule is in the zone in which its user thinks, as it is with `add`.
         let zone = self.zone_of(edited.group.as_ref());
-        if let Some(cron) = edited.kind.cron_mut() {
-            if !matches!(target.kind, CheckKind::Cron(_)) && !has_key(settings, "zone") {
-                cron.zone = Some(zone);
-            }
+        if let Some(cron) = edited.kind.cron_mut()
+            && !matches!(target.kind, CheckKind::Cron(_))
+            && !has_key(settings, "zone")
+        {
+            cron.zone = Some(zone);
         }
         Ok(edited)
     }

@@ -126,7 +126,7 @@ pub(super) fn split_at_most(line: &str, separator: char, limit: usize) -> Vec<&s
         return line.split_whitespace().collect();
     }
 
-    let is_balanced = line.matches('"').count() % 2 == 0;
+    let is_balanced = line.matches('"').count().is_multiple_of(2);
     let mut in_quotes = false;
     let mut previous = ' ';
     let cells = line.splitn(limit, |c: char| {
@@ -141,10 +141,10 @@ pub(super) fn split_at_most(line: &str, separator: char, limit: usize) -> Vec<&s
 /// Returns the start of `line` for a message. The rest of a row may have a password.
 pub(super) fn excerpt(line: &str) -> String {
     // Lists of proxies and cameras have `HOST:PORT:USER:PASSWORD`.
-    if let [first, second, _, _, ..] = line.split(':').collect::<Vec<_>>()[..] {
-        if is_ip(first) || is_ip(second) {
-            return excerpt(&format!("{first}:{second}:…"));
-        }
+    if let [first, second, _, _, ..] = line.split(':').collect::<Vec<_>>()[..]
+        && (is_ip(first) || is_ip(second))
+    {
+        return excerpt(&format!("{first}:{second}:…"));
     }
     let mut cells = split_cells(line, detect_separator(line));
     cells.retain(|cell| !cell.trim().is_empty());

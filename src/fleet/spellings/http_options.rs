@@ -39,10 +39,10 @@ pub(super) fn read(exchange: &mut Exchange, keys: &mut Keys<'_, '_>) {
     login_keys(keys, &mut preset);
 
     // Both objects are checked with all options, and each reports the keys that it has.
-    if let Some((_, mut cx)) = keys.take(&["script"]) {
-        if cx.value.kind() == Kind::Object {
-            cx.read_into(&mut preset, Preset::keys);
-        }
+    if let Some((_, mut cx)) = keys.take(&["script"])
+        && cx.value.kind() == Kind::Object
+    {
+        cx.read_into(&mut preset, Preset::keys);
     }
     if let Some(target) = keys.context() {
         check_preset(&preset, target);

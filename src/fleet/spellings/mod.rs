@@ -89,8 +89,11 @@ fn read_fleet_keys(fleet: &mut Fleet, keys: &mut Keys<'_, '_>) {
 
 fn read_targets(cx: &mut ParseContext<'_, '_>) -> Vec<FleetTarget> {
     // Once no more problems can be listed, keeping further targets would only cost memory.
-    cx.entry_list(TARGETS_MAX, |item| Some(read_target(item)).filter(|_| !item.problems.is_full()))
-        .unwrap_or_default()
+    cx.entry_list(TARGETS_MAX, |item| {
+        let target = read_target(item);
+        (!item.problems.is_full()).then_some(target)
+    })
+    .unwrap_or_default()
 }
 
 pub(super) fn read_target(cx: &mut ParseContext<'_, '_>) -> FleetTarget {

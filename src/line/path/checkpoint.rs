@@ -166,10 +166,10 @@ impl Checkpoint {
     /// be trusted. Returns the time from which the monitor's clock has to continue, if its state
     /// does.
     pub fn resume_after(&mut self, age: Option<Duration>) -> Option<Mono> {
-        if let (Some(age), Some(trouble)) = (age, &self.trouble) {
-            if age <= RESUMABLE_FOR {
-                return Some(trouble.at.after(age));
-            }
+        if let (Some(age), Some(trouble)) = (age, &self.trouble)
+            && age <= RESUMABLE_FOR
+        {
+            return Some(trouble.at.after(age));
         }
         self.trouble = None;
         self.far_ends.iter_mut().for_each(FarEnd::forget_history);

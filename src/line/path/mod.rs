@@ -743,11 +743,11 @@ impl<T> PathMonitor<T> {
     /// Releases a new `result` at once if its cause is obvious and no earlier one of its target is
     /// held. Otherwise holds it for a review.
     fn hold_or_release(&mut self, probe: HeldProbe, result: T) {
-        if self.held.probes_of(probe.target).is_none() {
-            if let Some(cause) = self.judge().obvious_cause(&probe) {
-                self.release(&probe, result, cause);
-                return;
-            }
+        if self.held.probes_of(probe.target).is_none()
+            && let Some(cause) = self.judge().obvious_cause(&probe)
+        {
+            self.release(&probe, result, cause);
+            return;
         }
         self.held.push(probe, result);
         self.review.request();

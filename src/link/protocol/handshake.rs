@@ -372,7 +372,7 @@ mod tests {
         randoms: [u8; 2],
     ) -> Result<(), String> {
         let ((one, key), (two, keys)) = (dialler, dialled);
-        let agent = Some(&one.hello.name).filter(|_| one.hello.role == Role::Agent);
+        let agent = (one.hello.role == Role::Agent).then_some(&one.hello.name);
         let opening = Opening::new(Side::Dialler, agent, key, [randoms[0]; 32]);
         wire.post(opening.line.as_bytes());
         let line = next(&mut wire.to_dialled)?;

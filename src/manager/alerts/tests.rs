@@ -147,12 +147,12 @@ impl Site {
         if self.cut_at.is_some_and(|cut| second == cut + 5) {
             self.write_path(second);
         }
-        if second % 10 == 0 {
+        if second.is_multiple_of(10) {
             for target in ["nas", "www", "erp"] {
                 self.probe(second, target);
             }
         }
-        if second % 60 == 0 && self.cut_at.is_none() {
+        if second.is_multiple_of(60) && self.cut_at.is_none() {
             self.write_evidence(second, LineEvidence::Quality(self.quality().into()));
         }
     }

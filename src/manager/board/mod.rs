@@ -375,7 +375,7 @@ impl Board {
         // Run the consistency check only occasionally. It re-evaluates everything, so running it in
         // every round would hide bugs in the timers that trigger re-evaluation.
         #[cfg(test)]
-        if now.0 / 1_000 % 5 == 0 {
+        if (now.0 / 1_000).is_multiple_of(5) {
             self.check_round(now, muted);
         }
         self.last_event() > previous_event

@@ -34,10 +34,10 @@ impl ResultFlow {
     /// Records the arrival of a conclusive result. `interval` is its target's probe interval, or
     /// `None` if the result is part of a backlog or its target is unknown.
     pub fn record(&mut self, interval: Option<Duration>, now: Wall) {
-        if let Some(interval) = interval {
-            if interval < self.shortest_interval || !self.is_flowing(now) {
-                self.shortest_interval = interval;
-            }
+        if let Some(interval) = interval
+            && (interval < self.shortest_interval || !self.is_flowing(now))
+        {
+            self.shortest_interval = interval;
         }
         self.last_at = now;
     }

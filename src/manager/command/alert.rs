@@ -45,12 +45,11 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
             "expected test NAME; to list the receivers, run: {list}"
         )));
     }
-    if !args.flag("--config") {
-        if let Some(response) =
+    if !args.flag("--config")
+        && let Some(response) =
             control_client::send_request(&data_dir(args)?, &["alert", "test", receiver_name(args)])?
-        {
-            return Ok(render(args, response));
-        }
+    {
+        return Ok(render(args, response));
     }
     owner::run_as_owner(args, |args| {
         let fleet = fleet_file::read(&fleet_path(args)?)?;

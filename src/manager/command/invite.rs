@@ -67,14 +67,14 @@ pub fn invite(args: &Args) -> Result<String, EarlyExit> {
     let group = args.parsed("--group", str::parse::<Name>)?;
     let data = args::data_dir(args)?;
 
-    if let Some(running) = args::running_fleet_path(args).filter(|_| args.flag("--config")) {
-        if FleetEditor::open(args)?.ask.is_none() {
-            let running = running.display();
-            return Err(Error::new(format!(
-                "the running manager uses {running} instead; to reach another manager, add --data DIR"
-            ))
-            .into());
-        }
+    if let Some(running) = args::running_fleet_path(args).filter(|_| args.flag("--config"))
+        && FleetEditor::open(args)?.ask.is_none()
+    {
+        let running = running.display();
+        return Err(Error::new(format!(
+            "the running manager uses {running} instead; to reach another manager, add --data DIR"
+        ))
+        .into());
     }
 
     container::remember_host()?;

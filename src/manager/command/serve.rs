@@ -131,10 +131,11 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
         if !first_file::was_used_last(args, &path) {
             first_file::forget_choice(&data).unwrap_or_else(|error| core.notice_lines(&error));
         }
-        if list.is_none() && files::exists(&path) {
-            if let Err(error) = core.load_at_startup(&path) {
-                core.notice_lines(&explain_refusal(error, &path));
-            }
+        if list.is_none()
+            && files::exists(&path)
+            && let Err(error) = core.load_at_startup(&path)
+        {
+            core.notice_lines(&explain_refusal(error, &path));
         }
         start_listeners(core, args, access)?;
     } else if access.is_some() || args.flag("--listen") {

@@ -169,13 +169,12 @@ fn refuse_port(fleet: &Fleet, selector: &Selector, settings: &[Setting]) -> Resu
     let port = settings.iter().find(|setting| setting.key == "port");
     let (Some(port), Section::Target | Section::Agent) = (port, section) else { return Ok(()) };
     let mut command = "set NAME address=HOST:PORT".to_string();
-    if !has_key(settings, "address") {
-        if let [index] = fleet.find(selector)?[..] {
-            let entry = Selector::new(section, &fleet.names(section)[index]);
-            let address =
-                address_with_port(&entry, &fleet.setting_rows(section, index), &port.value)?;
-            command = format!("set {entry} address={address}");
-        }
+    if !has_key(settings, "address")
+        && let [index] = fleet.find(selector)?[..]
+    {
+        let entry = Selector::new(section, &fleet.names(section)[index]);
+        let address = address_with_port(&entry, &fleet.setting_rows(section, index), &port.value)?;
+        command = format!("set {entry} address={address}");
     }
     let command = hint::manager(&command);
     Err(Error::new(format!("the port is part of the address; to change it, run: {command}")))

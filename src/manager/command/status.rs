@@ -94,11 +94,11 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     request.extend(args.words.iter().map(String::as_str));
     let data = args::data_dir(args)?;
     let full = control_client::send_request_or_fail(&data, &request)?;
-    if let Some((named, used)) = args.get("--config").zip(args::last_fleet_path(args)) {
-        if !fleet_file::is_same_file(named.as_ref(), &used) {
-            let used = used.display();
-            return Err(Error::new(format!("the running manager uses {used}, not {named}")).into());
-        }
+    if let Some((named, used)) = args.get("--config").zip(args::last_fleet_path(args))
+        && !fleet_file::is_same_file(named.as_ref(), &used)
+    {
+        let used = used.display();
+        return Err(Error::new(format!("the running manager uses {used}, not {named}")).into());
     }
 
     // Leave one line free for the shell's prompt.

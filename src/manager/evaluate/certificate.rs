@@ -128,7 +128,7 @@ mod tests {
                 Certificate { from: Some(until.before(hour * life_hours)), ..good(until) };
             let long_ago = until.before(DAY * 100);
             let first = next_warning(&certificate, cert_days, long_ago);
-            let expected = Some(until.before(hour * hours)).filter(|_| hours > 0);
+            let expected = (hours > 0).then_some(until.before(hour * hours));
             assert_eq!(first, expected, "{life_hours} {cert_days:?}");
             assert_eq!(latest_warning(&certificate, cert_days, long_ago), None);
         }

@@ -253,7 +253,7 @@ impl Core {
     }
 
     fn housekeeping_loop(self: Arc<Core>) {
-        for round in 1.. {
+        for round in 1..=u64::MAX {
             clock::sleep(HOUSEKEEPING_INTERVAL);
             self.run_housekeeping(round);
             self.retry_held_elsewhere(round);
@@ -270,8 +270,8 @@ impl Core {
         self.save_heartbeat_secrets();
         self.end_silences();
         self.save_announced();
-        let is_retaining = round % RETAIN_ROUNDS == 0;
-        let saves_progress = round % PROGRESS_ROUNDS == 0;
+        let is_retaining = round.is_multiple_of(RETAIN_ROUNDS);
+        let saves_progress = round.is_multiple_of(PROGRESS_ROUNDS);
         for (index, link) in self.all_links().iter().enumerate() {
             link.check_key();
             link.check_clone();

@@ -147,7 +147,7 @@ impl Core {
     ///
     /// The probes run outside the built-in agent, so that their failures are not recorded.
     pub(super) fn retry_held_elsewhere(self: &Arc<Core>, round: u64) {
-        if round % RETRY_ROUNDS != 0 {
+        if !round.is_multiple_of(RETRY_ROUNDS) {
             return;
         }
         let fleet = self.fleet();
@@ -226,7 +226,7 @@ impl Core {
 }
 
 fn is_learning_round(round: u64, targets: usize) -> bool {
-    round % (targets / TARGETS_PER_ROUND).max(1) as u64 == 0
+    round.is_multiple_of((targets / TARGETS_PER_ROUND).max(1) as u64)
 }
 
 #[cfg(test)]

@@ -158,7 +158,7 @@ fn a_manager_is_alive_while_results_come_and_are_judged_and_stored() {
         played.said.clear();
         while played.second < until {
             let second = played.second;
-            let db = (second % 10 == 0 && stopped != Stopped::Results).then_some("db");
+            let db = (second.is_multiple_of(10) && stopped != Stopped::Results).then_some("db");
             for target in db.into_iter().chain((second == 200).then_some("nas")) {
                 let target = target.parse().unwrap();
                 let sample = sample(&target, Duration::ZERO, None, Duration::ZERO);

@@ -656,10 +656,10 @@ pub fn describe_slow_criteria(
     if let Some(limit) = rules.slow {
         criteria.push(format!("over {}", format_duration(limit)));
     }
-    if rules.loss.is_some() {
-        if let Some(share) = loss.short_percent() {
-            criteria.push(format!("packets lost in {share} of connections"));
-        }
+    if rules.loss.is_some()
+        && let Some(share) = loss.short_percent()
+    {
+        criteria.push(format!("packets lost in {share} of connections"));
     }
     criteria
 }

@@ -137,7 +137,7 @@ pub fn unhex(text: &str) -> Result<Vec<u8>, String> {
     let digits: Option<Vec<u8>> =
         text.bytes().filter(|b| *b != b' ').map(hex::decode_digit).collect();
     let digits = digits.ok_or("expected hex digits")?;
-    Ok(digits.chunks_exact(2).map(|p| p[0] << 4 | p[1]).collect())
+    Ok(digits.as_chunks().0.iter().map(|[high, low]| high << 4 | low).collect())
 }
 
 #[cfg(test)]

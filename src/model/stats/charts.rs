@@ -230,7 +230,7 @@ impl Latencies {
         self.seen += 1;
         // Skip the result if it belongs to an earlier bar, whose median is already final.
         // Otherwise, sample one in every `2^self.halved` results.
-        if number < self.medians.number || self.seen % (1 << self.halved) != 0 {
+        if number < self.medians.number || !self.seen.is_multiple_of(1 << self.halved) {
             return;
         }
         if usize::from(self.len) == SAMPLE_MAX {
@@ -379,7 +379,7 @@ mod tests {
         for no in 0..90 * 24 * 12_u64 {
             let noise = no.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40;
             let (at, us) = (Wall(at(0).0 + no * 300_000), 800 + noise % 400);
-            charts.add(at, at, Some(us).filter(|_| noise % 200 > 0), false);
+            charts.add(at, at, (noise % 200 > 0).then_some(us), false);
         }
         let bytes = size_of::<Charts>() + older(&charts);
         assert!(bytes <= 1_200, "{bytes}");

@@ -204,10 +204,10 @@ pub fn dial(
         let text = format!("connect to {address}: no time left after name resolution");
         progress.outcome = Err(Failure { why, text });
     }
-    if let Err(failure) = &mut progress.outcome {
-        if !refusals.is_empty() {
-            failure.text.push_str(&format!("; skipped: {}", refusals.join(", ")));
-        }
+    if let Err(failure) = &mut progress.outcome
+        && !refusals.is_empty()
+    {
+        failure.text.push_str(&format!("; skipped: {}", refusals.join(", ")));
     }
     progress
 }

@@ -406,11 +406,11 @@ impl Schedule {
         self.events.extend(slot.announce_interval(interval));
 
         let tick = slot.next_tick(job.due);
-        if let Some(at) = slot.schedule_recheck(outcome, job, tick, now) {
-            if slot.port.is_none_or(|port| self.ports.try_spend(port, at)) {
-                self.set_due(index, at);
-                return;
-            }
+        if let Some(at) = slot.schedule_recheck(outcome, job, tick, now)
+            && slot.port.is_none_or(|port| self.ports.try_spend(port, at))
+        {
+            self.set_due(index, at);
+            return;
         }
         if now > slot.latest_start(tick) {
             self.skip(index, tick, now, SkipReason::Busy);

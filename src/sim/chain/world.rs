@@ -204,7 +204,7 @@ impl Chain {
                 self.messages.push(message);
             }
         }
-        if self.second % 10 == 0 {
+        if self.second.is_multiple_of(10) {
             explained::check(&view, &self.receivers);
         }
     }

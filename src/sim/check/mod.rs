@@ -340,11 +340,11 @@ impl Truth {
         epoch: &mut Option<Epoch>,
     ) -> CheckResult {
         for line in output.split(|byte| *byte == b'\n').filter(|l| !l.is_empty()) {
-            if line.starts_with(b"{\"msg\":\"epoch\"") {
-                if let Ok(Message::Epoch(of)) = Message::parse(line) {
-                    *epoch = Some(of);
-                    self.owner.insert(of, a);
-                }
+            if line.starts_with(b"{\"msg\":\"epoch\"")
+                && let Ok(Message::Epoch(of)) = Message::parse(line)
+            {
+                *epoch = Some(of);
+                self.owner.insert(of, a);
             }
             if !line.starts_with(b"{\"seq\":") {
                 continue;

@@ -232,7 +232,7 @@ impl SimManager {
             self.core.evaluate_once(&mut self.rounds);
             let at = self.core.now();
             // This is too slow for every round.
-            if self.rounds.observed_at == at && at.0 / 1000 % 13 == 0 {
+            if self.rounds.observed_at == at && (at.0 / 1000).is_multiple_of(13) {
                 let receivers = self.core.receivers.all();
                 explained::check(&BoardView { board: &self.core.board(), now: at }, &receivers);
             }

@@ -49,7 +49,7 @@ impl Peer {
         identity: &Identity,
         hello: &Hello,
     ) -> Peer {
-        let agent = Some(&hello.name).filter(|_| hello.role == Role::Agent);
+        let agent = (hello.role == Role::Agent).then_some(&hello.name);
         let opening = Opening::new(Side::Dialler, agent, key, [hello.instance.0 as u8; 32]);
         // The other side's time limit starts with the connection, so the key is computed first.
         let mut peer = Peer::connect(addr);

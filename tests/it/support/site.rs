@@ -286,11 +286,11 @@ pub fn copy_dir(from: &Path, to: &Path) {
         let to = to.join(entry.file_name());
         if kind.is_dir() {
             copy_dir(&entry.path(), &to);
-        } else if kind.is_file() {
-            if let Err(error) = fs::copy(entry.path(), to) {
-                // A running program renames its temporary files.
-                assert_eq!(error.kind(), ErrorKind::NotFound, "{}", entry.path().display());
-            }
+        } else if kind.is_file()
+            && let Err(error) = fs::copy(entry.path(), to)
+        {
+            // A running program renames its temporary files.
+            assert_eq!(error.kind(), ErrorKind::NotFound, "{}", entry.path().display());
         }
     }
 }

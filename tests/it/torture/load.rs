@@ -120,7 +120,7 @@ fn many_agents_connect_at_once() {
     let site = Site::new(1);
     let listen = format!("{}:0", own_loopback());
     site.keygen(&["--out", "master.key"]);
-    let dials_in = |n: usize| n % 2 == 0;
+    let dials_in = |n: usize| n.is_multiple_of(2);
     for n in (0..count).filter(|n| dials_in(*n)) {
         let (name, out) = (format!("agent-{n}"), format!("{n}.key"));
         site.keygen(&["--agent", &name, "--master", "master.key", "--out", &out]);

@@ -591,7 +591,7 @@ fn whatever_the_disk_does_a_manager_gets_each_number_once() {
                     let ways =
                         [Failing::Full, Failing::Broken, Failing::NoInodes, Failing::ReadOnly];
                     let failing = (dice.below(6), *dice.one_of(&ways));
-                    let after = Some(failing).filter(|_| dice.once_in(2));
+                    let after = dice.once_in(2).then_some(failing);
                     disk::with(|disk| disk.fail(root, after));
                 }
                 1 => {

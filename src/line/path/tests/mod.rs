@@ -177,10 +177,11 @@ impl Scenario {
                     due[target] = now.0 + self.interval_s * S;
                 }
             }
-            if let Some((ip, contact)) = self.contact {
-                if now.0 % (5 * S) == 0 && self.is_reachable(ip, second) {
-                    monitor.record_contact(ip, contact, now);
-                }
+            if let Some((ip, contact)) = self.contact
+                && now.0 % (5 * S) == 0
+                && self.is_reachable(ip, second)
+            {
+                monitor.record_contact(ip, contact, now);
             }
             while let Some(index) = pings.iter().position(|(end, ..)| *end <= now) {
                 let (_, ping, reply) = pings.remove(index);

@@ -106,7 +106,7 @@ fn advance(status: &mut Status, last: u64, dice: &mut SeededRng) {
         degraded: dice.once_in(20).then_some(Wall(5)),
         ..LineQuality::default()
     };
-    let quality = Some(quality).filter(|_| !dice.once_in(20));
+    let quality = (!dice.once_in(20)).then_some(quality);
     status.line = Some(Arc::new(LineStatus { quality, ..LineStatus::default() }));
 }
 

@@ -287,10 +287,10 @@ impl Receiver {
             return is_over.then_some(condition.since(recovered_at.unwrap_or(now)));
         }
         // Good news opens no incident, so after a recovery it takes another short outage.
-        if let Some(told) = self.last_told(subject).filter(|told| has_incidents && told.is_over()) {
-            if notice.notice_at <= Some(told.at) {
-                return Some(told.timed());
-            }
+        if let Some(told) = self.last_told(subject).filter(|told| has_incidents && told.is_over())
+            && notice.notice_at <= Some(told.at)
+        {
+            return Some(told.timed());
         }
         let is_stale = hold == Some(Rule::Lull) && (has_incidents || known == Condition::Flapping);
         (!is_muted && !is_stale).then_some(notice.is)

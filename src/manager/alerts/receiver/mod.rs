@@ -404,10 +404,12 @@ impl Receiver {
     fn follow_own_line(&mut self, source: &impl AlertSource, now: Wall) {
         let is_offline = source.is_offline(&BUILT_IN.parse().expect("a valid name"));
         let has_returned = std::mem::replace(&mut self.is_offline, is_offline) && !is_offline;
-        if has_returned && self.state.not_before.is_none() && !self.is_rejecting {
-            if let Delivery::Waiting { until } = &mut self.delivery {
-                *until = now;
-            }
+        if has_returned
+            && self.state.not_before.is_none()
+            && !self.is_rejecting
+            && let Delivery::Waiting { until } = &mut self.delivery
+        {
+            *until = now;
         }
     }
 

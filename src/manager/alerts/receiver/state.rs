@@ -305,11 +305,13 @@ impl ReceiverState {
             let thread = self.thread_after(rule, message, &event.subject);
             let mut notified = Notified { thread, ..Notified::of(event, message.at) };
             // The good news that one site has regained a target leaves the others' loss urgent.
-            if let Some(known) = self.notified.get(&event.subject) {
-                if known.is_urgent && event.urgent.is_none() && !event.is.differs_from(event.was) {
-                    notified.is_urgent = true;
-                    notified.alarmed_at = Some(known.alarmed_at());
-                }
+            if let Some(known) = self.notified.get(&event.subject)
+                && known.is_urgent
+                && event.urgent.is_none()
+                && !event.is.differs_from(event.was)
+            {
+                notified.is_urgent = true;
+                notified.alarmed_at = Some(known.alarmed_at());
             }
             reported.insert(event.subject.clone(), notified);
         }

@@ -569,10 +569,11 @@ impl LiveTarget {
 
     fn correct_last_recovery(&mut self, outages: &[Span]) {
         let Some((recorded, actual)) = self.outages.correct_last_recovery(outages) else { return };
-        if let Some(announced) = &mut self.announced.0 {
-            if announced.condition != Condition::Down && announced.since == recorded {
-                announced.since = actual;
-            }
+        if let Some(announced) = &mut self.announced.0
+            && announced.condition != Condition::Down
+            && announced.since == recorded
+        {
+            announced.since = actual;
         }
     }
 

@@ -75,7 +75,7 @@ impl Scene {
             self.successes += 1;
             let text = "500 Oops (probed at 10.0.0.8)".to_string();
             let failure = ServerFailure { count: self.successes / 4, why, text };
-            sample.other_server = (self.successes % 4 == 0).then(|| Box::new(failure));
+            sample.other_server = self.successes.is_multiple_of(4).then(|| Box::new(failure));
         }
         self.play.board.record(&name(agent), E, &record, |at| at, at(self.second));
         self.history.push(record);

@@ -74,7 +74,7 @@ fn the_expiry_of_a_trusted_certificate_is_announced_only_if_the_check_survives_i
             sample.tls = Some(Box::new(tls));
             let text = "web:443: its certificate has expired".to_string();
             let failure = Failure { why: FailureKind::Mismatch, text };
-            sample.failure = Some(failure).filter(|_| has_expired && is_refused);
+            sample.failure = (has_expired && is_refused).then_some(failure);
             play.board.record(&name("a"), E, &record, |at| at, at(second));
             play.settle(second);
             play.settle(second + 7);

@@ -82,11 +82,11 @@ impl Shared {
 
         // The reason for a disconnection may have the site's address. If the name is in use again, the
         // state belongs to the new agent's link.
-        if self.fleet().agent(agent).is_none() {
-            if let Some(mut state) = AgentState::load_own(self.data(), agent)? {
-                state.away.iter_mut().for_each(|away| away.text.clear());
-                state.save(self.data(), agent)?;
-            }
+        if self.fleet().agent(agent).is_none()
+            && let Some(mut state) = AgentState::load_own(self.data(), agent)?
+        {
+            state.away.iter_mut().for_each(|away| away.text.clear());
+            state.save(self.data(), agent)?;
         }
         Ok(())
     }

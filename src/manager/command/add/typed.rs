@@ -141,12 +141,11 @@ fn next_target<'a>(words: &mut VecDeque<&'a str>) -> Option<Service> {
         while let Some(field) = take_if(&is_field) {
             address += &format!(" {}", field.trim_matches(QUOTES));
         }
-    } else if !address.contains("://") {
-        if let Some(port) = take_if(&is_port) {
-            let is_ipv6 = is_ip(&address) && address.contains(':');
-            address =
-                if is_ipv6 { format!("[{address}]:{port}") } else { format!("{address}:{port}") };
-        }
+    } else if !address.contains("://")
+        && let Some(port) = take_if(&is_port)
+    {
+        let is_ipv6 = is_ip(&address) && address.contains(':');
+        address = if is_ipv6 { format!("[{address}]:{port}") } else { format!("{address}:{port}") };
     }
 
     let endpoint = parse_endpoint(&address, has_equals_sign);

@@ -126,7 +126,7 @@ impl<'a> Console<'a> {
         help: &[&str],
         accepts_items: bool,
     ) -> io::Result<Option<String>> {
-        let lines = Some(self.lines).filter(|_| !self.echoes);
+        let lines = (!self.echoes).then_some(self.lines);
         let asked_at = clock::mono();
         let text = self.prompt_or_item(prompt, help, accepts_items, |first| {
             // An instant answer comes from a script, whose further lines are for later prompts.

@@ -179,15 +179,15 @@ impl Menu<'_> {
             Ok(fleet) => fleet,
             Err(error) => return console.print_error(&error),
         };
-        if let Some(entry) = &screen.selected {
-            if let Ok(index) = screen.view(&fleet).position(entry) {
-                if entry.section == Section::Target {
-                    self.print_heartbeat_urls(console, &fleet.targets[index..=index])?;
-                }
-                let rows = fleet.setting_rows(entry.section, index);
-                let text = screen::settings_page(entry, &rows, screen.settings_page);
-                return console.print_lines(text.lines());
+        if let Some(entry) = &screen.selected
+            && let Ok(index) = screen.view(&fleet).position(entry)
+        {
+            if entry.section == Section::Target {
+                self.print_heartbeat_urls(console, &fleet.targets[index..=index])?;
             }
+            let rows = fleet.setting_rows(entry.section, index);
+            let text = screen::settings_page(entry, &rows, screen.settings_page);
+            return console.print_lines(text.lines());
         }
         screen.selected = None;
         console.print_lines(screen.render_list(&fleet, self.ask).lines())

@@ -35,11 +35,13 @@ pub(in crate::manager::command) fn find(args: &Args, start: Start) -> Result<Fir
         Some(path) => path.into(),
         None => find_default(args, start)?,
     };
-    if !start.is_terminal && start.runs_manager && !args.flag("--config") && resumed(args).is_none()
+    if !start.is_terminal
+        && start.runs_manager
+        && !args.flag("--config")
+        && resumed(args).is_none()
+        && let Some(list) = args::superseded_list(args)
     {
-        if let Some(list) = args::superseded_list(args) {
-            return Ok(FirstFile { path, list: Some(list) });
-        }
+        return Ok(FirstFile { path, list: Some(list) });
     }
 
     if !args.flag("--config")

@@ -118,10 +118,10 @@ impl View<'_> {
             refuse_synonym(first)?;
         }
 
-        if let Some(selected) = self.selected.filter(|_| entry.is_err()) {
-            if self.is_mistyped_setting(selected, line) {
-                return self.parse_setting(selected, line);
-            }
+        if let Some(selected) = self.selected.filter(|_| entry.is_err())
+            && self.is_mistyped_setting(selected, line)
+        {
+            return self.parse_setting(selected, line);
         }
 
         match words[..] {

@@ -485,10 +485,11 @@ impl AgentState {
         }
 
         // If the agent's clock was stepped after the latest keepalive, update the current offset.
-        if let Some((latest_boot, booted_ms)) = self.boots.last() {
-            if *latest_boot == boot && self.compared_up_ms <= Some(up_ms) {
-                self.clock_offset_ms = Some(base_ms.saturating_sub(*booted_ms));
-            }
+        if let Some((latest_boot, booted_ms)) = self.boots.last()
+            && *latest_boot == boot
+            && self.compared_up_ms <= Some(up_ms)
+        {
+            self.clock_offset_ms = Some(base_ms.saturating_sub(*booted_ms));
         }
         if self.clock_sets.is_empty() {
             // This is the agent's first `ClockSetting`, so its earlier runs have none. Fix their

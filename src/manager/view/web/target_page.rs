@@ -161,10 +161,12 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5
         Some(share) if status.loss.0 > 0 => format!("{share} packet loss"),
         _ => String::new(),
     };
-    if !loss.is_empty() && !view.agents.is_empty() && status.rows.len() > 1 {
-        if let Some(row) = status.rows.iter().find(|row| row.loss == status.loss) {
-            loss += &format!(" from {}", view.site_title(row.agent.as_str()));
-        }
+    if !loss.is_empty()
+        && !view.agents.is_empty()
+        && status.rows.len() > 1
+        && let Some(row) = status.rows.iter().find(|row| row.loss == status.loss)
+    {
+        loss += &format!(" from {}", view.site_title(row.agent.as_str()));
     }
     let checks = pluralize(status.rows.iter().map(|row| row.recent.len()).sum(), "check");
     let p50 = latency_tile("Recent p50", status.latest.p50_us, &format!("last {checks}"));

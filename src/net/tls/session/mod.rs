@@ -261,10 +261,11 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         if is_valid == Some(false) {
             return Err(protocol_error("the server's signature does not match its certificate"));
         }
-        if let Some(Tls { certificate: Some(certificate), .. }) = &mut self.seen {
-            if is_valid.is_none() && certificate.trust == Some(Trust::Trusted) {
-                certificate.trust = Some(Trust::Unsupported);
-            }
+        if let Some(Tls { certificate: Some(certificate), .. }) = &mut self.seen
+            && is_valid.is_none()
+            && certificate.trust == Some(Trust::Trusted)
+        {
+            certificate.trust = Some(Trust::Unsupported);
         }
         Ok(())
     }

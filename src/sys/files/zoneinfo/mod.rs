@@ -57,10 +57,10 @@ fn read_zone_file(database: &Path, name: &str) -> Result<Zone> {
     }
     let path = database.join(name);
     // Debian 13 has moved older names, such as US/Eastern, to a package that an upgrade doesn't install.
-    if !exists(&path) {
-        if let Some(zone) = built_in_zone(name) {
-            return Ok(zone);
-        }
+    if !exists(&path)
+        && let Some(zone) = built_in_zone(name)
+    {
+        return Ok(zone);
     }
     Zone::from_tzif(name, &read_bounded(&path, ZONE_BYTES_MAX)?).ok_or_else(|| {
         Error::new(format!("read {}: not a time zone file for Unix time", path.display()))

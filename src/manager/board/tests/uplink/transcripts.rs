@@ -206,7 +206,9 @@ impl Site {
             self.put(second, Body::Clock { boot, up_ms, detail: ClockDetail::Path(path) });
         }
         self.measure_line(script, second);
-        if second % interval.as_secs() == 0 && !script.has(&self.name, &["rejected"], second) {
+        if second.is_multiple_of(interval.as_secs())
+            && !script.has(&self.name, &["rejected"], second)
+        {
             targets.iter().for_each(|target| self.probe(script, target, second));
         }
     }

@@ -269,7 +269,7 @@ impl World {
         degraded: Option<Wall>,
     ) -> Vec<LineEvidence> {
         let mut evidence = Vec::new();
-        if is_start || at.0 % (30 * MINUTE) == 0 {
+        if is_start || at.0.is_multiple_of(30 * MINUTE) {
             let public = Some([198, 51, 100, (at.0 / (31 * HOUR)) as u8].into());
             evidence.push(LineEvidence::Addresses(LineAddresses {
                 public,

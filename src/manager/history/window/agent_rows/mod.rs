@@ -285,10 +285,10 @@ fn row_updater<'w, C: ResultAccumulator>(
         }
         // Ignore certificates that were seen after the end of the period, so that renewing a
         // certificate doesn't change the report for a past period.
-        if let Some(tls) = sample.tls.as_ref().filter(|_| at < scope.window.until) {
-            if !archived.contains(at) {
-                row.set_certificate(at, tls.certificate.as_ref());
-            }
+        if let Some(tls) = sample.tls.as_ref().filter(|_| at < scope.window.until)
+            && !archived.contains(at)
+        {
+            row.set_certificate(at, tls.certificate.as_ref());
         }
     }
 }
