@@ -77,7 +77,8 @@ fn an_agent_that_is_put_back_with_its_memory_loses_no_result() {
     let dials_in = r#""dials_in":true,"key_file":"master.key""#;
     let fleet = fleet.replace(&format!(r#""address":"{unused}""#), dials_in);
     fs::write(site.path("fleet.json"), fleet).unwrap();
-    let mut manager = site.serve(&["--listen", &format!("{}:0", own_loopback())]);
+    // The stand-in sends no keepalives, so it can't wait a minute for its last acknowledgement.
+    let mut manager = site.serve(&["--listen", &format!("{}:0", own_loopback()), "--flush", "1s"]);
     let at = manager.listening();
     let proxy = Proxy::start(at);
     let to = proxy.addr.to_string();
