@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Provides the standard library for another target. Source this file from the project root.
 #   add_std TARGET       installs it with rustup, or else its source; prints the variables that cargo then needs
 add_std() {
