@@ -6,7 +6,7 @@ set -eu
 
 cd "$(dirname "$0")/../.."
 # A fixed version, so that new rules can't fail a change that has nothing to do with them.
-ruff_version=0.17.8
+ruff_version=0.17.9
 exempt=$(sh tests/release.sh 0.8.0)
 
 # new_scripts EXTENSION INTERPRETERS: prints the new files that have this extension, or start one of these interpreters.
