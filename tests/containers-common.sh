@@ -100,7 +100,7 @@ END
 
 import_images() {
     tar -c -C "$images/debian" . -C "$dir/ca" ./usr/local/share/ca-certificates | on "$1" podman import -q - docker.io/library/debian:trixie-slim
-    tar -C "$images/rust" -c . | on "$1" podman import -q - docker.io/library/rust:1-slim-trixie
+    tar -C "$images/rust" -c . | on "$1" podman import -q - docker.io/library/rust:1.100-slim-trixie
 }
 
 start_web_server() {

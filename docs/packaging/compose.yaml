@@ -10,7 +10,8 @@ services:
       dockerfile: docs/packaging/Containerfile
       target: manager
       args: &build-args
-        BUILDER: docker.io/library/rust:1-slim-trixie
+        # With the version in its tag, an upgrade never reuses an image whose Rust is too old.
+        BUILDER: docker.io/library/rust:1.100-slim-trixie
     restart: always # the programs exit if they were started before the host had a name server
     volumes:
       - manager:/data
