@@ -488,6 +488,8 @@ def test_tab_and_restart(browser, scene):
     scene.add("mail")
     scene.reload()
     browser.go(f"http://{scene.base}/")
+    # The manager reuses a page for a moment, so this one may still show earlier failures.
+    until("the page shows that all targets are up", lambda: browser.text("h2") == f"All {len(scene.targets)} targets are up")
     while_up = icon()
     began = time.monotonic()
     scene.services["mail"].toggle()
