@@ -22,7 +22,7 @@ use crate::sys::{clock, log};
 /// Maximum number of concurrent connections. Further ones wait in the kernel's accept queue.
 const CONNECTIONS_MAX: usize = 1024;
 /// The idle timeout of a connection.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 const READ_LEN: usize = 4096;
 
 pub(crate) const PROGRAM: Program = Program {

@@ -40,7 +40,7 @@ pub fn listen(agent: &Arc<Agent>, dir: &Path) -> Result<()> {
         READINESS | HTTP_READINESS => {
             Ok((readiness(&agent, &own_dir, request == HTTP_READINESS) as u8).to_string())
         }
-        OWNER => Ok(handover::owner(&agent).map(|id| id.to_string()).unwrap_or_default()),
+        OWNER => Ok(handover::owner(&agent).map_or_default(|id| id.to_string())),
         JSON => Ok(json_line(&agent)),
         _ => Ok(status_text(&agent)),
     })
@@ -96,7 +96,7 @@ pub fn not_running(dir: &Path) -> Error {
     };
     let sudo =
         files::is_service_dir_inaccessible("agent").then(|| files::command_line_with("sudo"));
-    let sudo_hint = sudo.map_or(String::new(), |command| format!("; for the service: {command}"));
+    let sudo_hint = sudo.map_or_default(|command| format!("; for the service: {command}"));
     let dir = files::display_path(dir);
     Error::new(format!("no agent is running on {dir}: start one with {start}{sudo_hint}"))
 }
@@ -119,7 +119,7 @@ fn status_text(agent: &Agent) -> String {
     let size = format_size(spool.bytes());
     let dropped = spool.dropped();
     out += &format!("\nresults on disk: {size}; dropped: {dropped}\n");
-    out + &spool.disk_error().map(|error| error + "\n").unwrap_or_default()
+    out + &spool.disk_error().map_or_default(|error| error + "\n")
 }
 
 /// Formats the output of `--status --json` as one line.

@@ -195,7 +195,7 @@ fn is_one_of(words: &str, word: &str) -> bool {
 
 /// Parses the part of the path that follows the secret and its slash.
 fn parse_suffix(suffix: &str) -> Option<CheckIn> {
-    match suffix.strip_suffix('/').unwrap_or(suffix) {
+    match suffix.trim_suffix('/') {
         "" => Some(CheckIn::Success),
         "start" => Some(CheckIn::Start),
         "fail" => Some(CheckIn::Failure(None)),
@@ -205,7 +205,7 @@ fn parse_suffix(suffix: &str) -> Option<CheckIn> {
 
 /// Parses an exit code, which may be negative on Windows.
 fn parse_exit_code(text: &str) -> Option<CheckIn> {
-    if !is_digits(text.strip_prefix('-').unwrap_or(text)) {
+    if !is_digits(text.trim_prefix('-')) {
         return None;
     }
     match text.parse() {

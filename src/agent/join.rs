@@ -130,7 +130,7 @@ pub(super) const JOIN: FileOperation = FileOperation("@join", |dir, input| {
     let _lock = files::try_lock(dir)?;
     let Err(error) = redeem(dir, &invitation) else {
         let former = Replacement::read(dir).and_then(|_| active_config::saved_revision(dir));
-        return Ok(Some(former.map(|revision| revision.json().into_bytes()).unwrap_or_default()));
+        return Ok(Some(former.map_or_default(|revision| revision.json().into_bytes())));
     };
     if error.kind() == ErrorKind::AuthenticationFailed && has_joined_as(dir, &invitation.agent) {
         if !joined::has_address(dir) {

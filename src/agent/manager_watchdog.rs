@@ -26,12 +26,12 @@ use crate::sys::{clock, log};
 const ALERT_AFTER: Duration = Duration::from_secs(150);
 /// How long this host must have been online before it alerts that no manager is connected. This
 /// exceeds the 40 s that a manager may need to reconnect.
-const ONLINE_FOR: Duration = Duration::from_secs(120);
+const ONLINE_FOR: Duration = Duration::from_mins(2);
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Minimum delay before retrying a failed delivery.
-const RETRY_DELAY_MIN: Duration = Duration::from_secs(60);
+const RETRY_DELAY_MIN: Duration = Duration::from_mins(1);
 /// How often the webhook's name is looked up, in case the name server fails along with the manager.
-const PREFETCH_INTERVAL: Duration = Duration::from_secs(3600);
+const PREFETCH_INTERVAL: Duration = Duration::from_hours(1);
 /// Timeout for the connectivity check.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 

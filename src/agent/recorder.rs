@@ -32,7 +32,7 @@ const UNSETTLED_RESULTS: u8 = 8;
 /// How often to repeat a target's TLS details and its `note` in the records if they haven't
 /// changed, and likewise a failure of the name servers. The interval must be under an hour,
 /// because a manager reads one hour of history at startup.
-const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
+const REPEAT_INTERVAL: Duration = Duration::from_mins(30);
 
 /// How long name resolution must keep failing before it is reported.
 const UNRESOLVED_AFTER: Duration = Duration::from_secs(20);

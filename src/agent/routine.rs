@@ -10,7 +10,7 @@ use crate::model::{INITIAL_RTO_US, Measurement, Mono, ProbeSettings, Sample};
 /// After a target has started or stopped failing, no result waits for this long. The manager needs
 /// the next results of other targets too, because it holds an alert until a dependency or an anchor
 /// has responded.
-const PROMPT_AFTER_CHANGE: Duration = Duration::from_secs(60);
+const PROMPT_AFTER_CHANGE: Duration = Duration::from_mins(1);
 /// The number of results that is assumed to confirm a change if a target has no rechecks, from
 /// which the agent would know it.
 const CONFIRMING_RESULTS_ASSUMED: u8 = 8;

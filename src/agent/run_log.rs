@@ -28,7 +28,7 @@ use crate::sys::journal::InFlight;
 const RUNS_MAX: usize = 1000;
 /// Interval at which the current run's last sequence number is saved, unless all managers keep up
 /// with it. They then know that number, and a save would only wear out flash storage.
-pub const SAVE_EVERY: Duration = Duration::from_secs(60);
+pub const SAVE_EVERY: Duration = Duration::from_mins(1);
 /// How long records wait for their range to be saved. A disk that hangs must not stop delivery.
 const SAVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of in-flight (sent but unacknowledged) record ranges to remember per agent run.
@@ -186,7 +186,7 @@ impl RunLog {
     /// Returns the ranges of records in `epoch` that have been sent to managers but not yet
     /// acknowledged.
     pub fn in_flight(&self, epoch: Epoch) -> Vec<InFlight> {
-        find(&self.all, epoch).map(|run| run.all_in_flight(0)).unwrap_or_default()
+        find(&self.all, epoch).map_or_default(|run| run.all_in_flight(0))
     }
 
     /// Returns the file and a snapshot of its content if a save is due, so that the caller can

@@ -14,7 +14,7 @@ use crate::model::{Name, Want};
 pub const MODULES_MAX: usize = 1_000;
 /// Maximum size of a modules file, in bytes.
 pub const MODULES_BYTES_MAX: usize = 1 << 20;
-pub const MODULE_TIMEOUT_MAX: Duration = Duration::from_secs(120);
+pub const MODULE_TIMEOUT_MAX: Duration = Duration::from_mins(2);
 /// Name of the built-in module, which only opens a TCP connection.
 pub const MODULE_DEFAULT: &str = "tcp_connect";
 

@@ -654,7 +654,7 @@ fn setting_rows(keys: Keys<'_, '_>) -> Vec<[String; 3]> {
             continue;
         }
         let member = written.iter().find(|member| member.name == name);
-        let value = member.map(|member| display_value(&member.json)).unwrap_or_default();
+        let value = member.map_or_default(|member| display_value(&member.json));
         let value = if value.is_empty() { "-".to_string() } else { value };
         rows.push([name.to_string(), value, description.to_string()]);
     }

@@ -8,7 +8,7 @@ use crate::base::units::format_duration;
 use crate::model::Name;
 
 /// An alert waits at least this long for a dependency's next probe.
-const AWAITED_FOR: Duration = Duration::from_secs(60);
+const AWAITED_FOR: Duration = Duration::from_mins(1);
 
 impl Fleet {
     /// Returns a warning for each dependency that is probed less than once a minute, and less often than a target

@@ -22,9 +22,9 @@ use crate::model::script::CertRule;
 
 /// Maximum length of the `run` list, which holds a program and its arguments.
 const RUN_ARGS_MAX: usize = 64;
-const TIMEOUT: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(600);
-const REPEAT: RangeInclusive<Duration> = Duration::from_secs(60)..=Duration::from_secs(7 * 86_400);
-const GROUP_WAIT: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_secs(600);
+const TIMEOUT: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_mins(10);
+const REPEAT: RangeInclusive<Duration> = Duration::from_mins(1)..=Duration::from_hours(7 * 24);
+const GROUP_WAIT: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_mins(10);
 
 const PROXY_DESCRIPTION: &str = "the HTTP proxy to connect through: `http://HOST:PORT`";
 /// The keys that have no meaning without `smtp`.
@@ -304,8 +304,8 @@ fn has_unescaped_backslash(command: &[String]) -> bool {
     })
 }
 
-const EXPORT_TIMEOUT: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(300);
-const SINCE: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3660 * 86_400);
+const EXPORT_TIMEOUT: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_mins(5);
+const SINCE: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_hours(3660 * 24);
 
 impl Default for ExportRule {
     fn default() -> ExportRule {

@@ -14,7 +14,7 @@ use crate::model::{
 /// A restarted manager sees nothing earlier. If a target and its dependency both failed before that, it
 /// can't tell that the target went on answering without the dependency, and so shows it as unreachable.
 /// An open alert stays open.
-const LOOKBACK_MIN: Duration = Duration::from_secs(3600);
+const LOOKBACK_MIN: Duration = Duration::from_hours(1);
 
 /// Builds the rules for evaluating a target from its `settings`, using the built-in default for
 /// each setting that is unset.

@@ -18,9 +18,9 @@ use crate::model::maintenance::Pattern;
 
 /// The intervals that can be written without a unit. A larger number is probably in milliseconds.
 pub(super) const PLAIN_INTERVALS: RangeInclusive<Duration> =
-    Duration::from_secs(1)..=Duration::from_secs(3600);
+    Duration::from_secs(1)..=Duration::from_hours(1);
 /// The same for timeouts.
-const PLAIN_TIMEOUTS: RangeInclusive<Duration> = TIMEOUT_MIN..=Duration::from_secs(60);
+const PLAIN_TIMEOUTS: RangeInclusive<Duration> = TIMEOUT_MIN..=Duration::from_mins(1);
 
 /// Settings that can appear both in `defaults` and in a target. A field is `None` if its key is
 /// absent. The fields are documented in the methods that parse them.
@@ -124,7 +124,7 @@ pub(super) fn urgent_key(keys: &mut Keys<'_, '_>, slot: &mut Option<bool>) {
     keys.flag("urgent", slot);
 }
 
-const OUTAGE_AFTER_MAX: Duration = Duration::from_secs(7 * 86_400);
+const OUTAGE_AFTER_MAX: Duration = Duration::from_hours(7 * 24);
 
 /// Parses or serializes the `outage_after` of a target, an agent or `defaults`.
 pub(super) fn outage_after_key(keys: &mut Keys<'_, '_>, slot: &mut Option<Duration>) {

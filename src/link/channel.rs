@@ -171,7 +171,7 @@ impl ChannelWriter {
         let mut sealed = Vec::new();
         let mut lines = lines.split_inclusive(|b| *b == b'\n').peekable();
         while let Some(line) = lines.next() {
-            sealer.seal(line.strip_suffix(b"\n").unwrap_or(line), &mut sealed);
+            sealer.seal(line.trim_suffix(b"\n"), &mut sealed);
             if lines.peek().is_none() || sealed.len() > LINE_BYTES_MAX {
                 self.stream.write_all(&sealed).map_err(normalize_timeout)?;
                 sealed.clear();

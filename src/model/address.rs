@@ -133,7 +133,7 @@ impl FromStr for TargetAddress {
         }
         let (scheme, rest) = text.split_once("://").unwrap_or_default();
         match scheme.to_ascii_lowercase().as_str() {
-            "ping" | "icmp" => TargetAddress::ping(rest.strip_suffix('/').unwrap_or(rest)),
+            "ping" | "icmp" => TargetAddress::ping(rest.trim_suffix('/')),
             "dns" => TargetAddress::dns(rest),
             _ if text.parse::<Ipv4Addr>().is_ok() => {
                 Err(format!("expected HOST:PORT such as \"{text}:443\", or \"ping://{text}\""))

@@ -58,7 +58,7 @@ impl Certificate {
     /// left, but Traefik and Cloudflare wait until little more than a fifth is. A short-lived
     /// certificate therefore causes a warning only if its renewal is overdue.
     pub fn default_warning_lead(&self) -> Duration {
-        let lead = Duration::from_secs(86_400) * CERT_DAYS_DEFAULT;
+        let lead = Duration::from_hours(24) * CERT_DAYS_DEFAULT;
         self.from.map_or(lead, |from| lead.min(self.until.since(from) / 5))
     }
 
@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn certificates_are_ordered_by_urgency() {
-        let day = Duration::from_secs(86_400);
+        let day = Duration::from_hours(24);
         let now = Wall(1_800_000_000_000);
         let certificate = |age_days: u32, days_left: u32, flaw, trust| Certificate {
             until: now.after(day * days_left),

@@ -160,7 +160,7 @@ fn normalize_name(text: &str) -> Option<String> {
     if text == "." {
         return Some(text.to_string());
     }
-    let name = host_to_ascii(text.strip_suffix('.').unwrap_or(text)).to_ascii_lowercase();
+    let name = host_to_ascii(text.trim_suffix('.')).to_ascii_lowercase();
     (name.len() <= NAME_BYTES_MAX && name.split('.').all(is_label)).then_some(name)
 }
 

@@ -37,7 +37,7 @@ impl FailureDetail {
 
     /// Returns a message as it was before the agent blamed its own network.
     pub fn without_excuse(text: &str) -> &str {
-        text.strip_prefix(FailureDetail::EXCUSE).unwrap_or(text)
+        text.trim_prefix(FailureDetail::EXCUSE)
     }
 
     /// Removes `connect to 10.0.0.7:443: ` from a message, or from a line that quotes one.

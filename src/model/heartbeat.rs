@@ -15,11 +15,11 @@ use crate::base::text::hex;
 use crate::base::time_zone::Zone;
 use crate::base::units::{Host, HostPort, format_duration};
 
-const YEAR: Duration = Duration::from_secs(366 * 86_400);
+const YEAR: Duration = Duration::from_hours(366 * 24);
 pub const PERIOD: RangeInclusive<Duration> = Duration::from_secs(5)..=YEAR;
 pub const GRACE: RangeInclusive<Duration> = Duration::from_secs(1)..=YEAR;
 const DEFAULT_GRACE_MIN: Duration = Duration::from_secs(10);
-const DEFAULT_CRON_GRACE: Duration = Duration::from_secs(3600);
+const DEFAULT_CRON_GRACE: Duration = Duration::from_hours(1);
 
 /// How often the receiving agent records a heartbeat's state, regardless of the heartbeat's period.
 /// Managers therefore get results at the same rate as for a probed target, and need no special case
@@ -27,7 +27,7 @@ const DEFAULT_CRON_GRACE: Duration = Duration::from_secs(3600);
 pub const RECORD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How long before a cron job's start its check-in counts, in case its host's clock is ahead.
-pub const EARLY_MAX: Duration = Duration::from_secs(60);
+pub const EARLY_MAX: Duration = Duration::from_mins(1);
 
 /// The path prefix of every heartbeat URL. It is followed by the heartbeat's secret.
 pub const PATH_PREFIX: &str = "/beat/";

@@ -60,7 +60,7 @@ impl ExportRule {
             if !any_matches(&self.targets, (&target, group.as_ref())) {
                 return None;
             }
-            let group = group.map_or(String::new(), |group| format!(",group={group}"));
+            let group = group.map_or_default(|group| format!(",group={group}"));
             Some(format!("tcpmon,agent={agent},target={target}{group}"))
         };
         let mut count = 0;

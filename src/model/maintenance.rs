@@ -101,7 +101,7 @@ impl FromStr for Pattern {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Pattern, String> {
-        let name = text.strip_prefix(GROUP).unwrap_or(text);
+        let name = text.trim_prefix(GROUP);
         if name.is_empty() || name.len() > NAME_LEN_MAX || !is_alphanumeric_or(name, b"._-*") {
             return Err("expected a target's name, a pattern such as \"db*\", or \"group:NAME\""
                 .to_string());

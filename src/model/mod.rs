@@ -62,7 +62,7 @@ pub use target::{ProbeSettings, Recheck, Target, Want};
 pub(crate) const NAME_LEN_MAX: usize = 128;
 pub(crate) const INTERVAL_MIN: Duration = Duration::from_millis(100);
 pub(crate) const INTERVAL_DEFAULT: Duration = Duration::from_secs(10);
-pub(crate) const INTERVAL_MAX: Duration = Duration::from_secs(7 * 86_400);
+pub(crate) const INTERVAL_MAX: Duration = Duration::from_hours(7 * 24);
 /// Maximum number of retries within one probe.
 pub(crate) const RETRIES_MAX: u32 = 10;
 /// Maximum number of consecutive results that a rule such as `down_after` can require.

@@ -62,8 +62,8 @@ impl Symptom {
     /// Returns how long the symptom must be absent to have ended.
     pub fn ends_after(self) -> Duration {
         match self {
-            Symptom::Loss | Symptom::DropOuts => Duration::from_secs(600),
-            Symptom::Latency => Duration::from_secs(300),
+            Symptom::Loss | Symptom::DropOuts => Duration::from_mins(10),
+            Symptom::Latency => Duration::from_mins(5),
         }
     }
 }

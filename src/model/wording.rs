@@ -368,7 +368,7 @@ impl SiteProblem {
             SiteProblem::NoNameServer if site.is_none() => "names cannot be resolved".to_string(),
             SiteProblem::NoNameServer => format!("names cannot be resolved at {name}"),
             SiteProblem::Unstable(part) => {
-                let at = site.map(|site| format!(" at {site}")).unwrap_or_default();
+                let at = site.map_or_default(|site| format!(" at {site}"));
                 let subject = match part {
                     Some(FailedPart::Line) => format!("internet{at}"),
                     Some(FailedPart::Lan) => format!("the LAN{at}"),
@@ -396,7 +396,7 @@ impl SiteProblem {
 
 /// Says in which `state` a part of a site's network is, as in `internet at Home is down`.
 pub fn describe_part(part: LossPlace, site: Option<&str>, state: &str) -> String {
-    let at = site.map(|site| format!(" at {site}")).unwrap_or_default();
+    let at = site.map_or_default(|site| format!(" at {site}"));
     match part {
         LossPlace::Line => format!("internet{at} is {state}"),
         LossPlace::Lan => format!("the LAN{at} is {state}"),

@@ -32,7 +32,7 @@ const UNRESPONSIVE: &str = "the program doesn't respond, but may carry out the r
 /// Timeout for ordinary reads and writes, on both the client and the server.
 const IO_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for the response to a long-running request.
-const SLOW_RESPONSE_TIMEOUT: Duration = Duration::from_secs(600);
+const SLOW_RESPONSE_TIMEOUT: Duration = Duration::from_mins(10);
 const REQUEST_BYTES_MAX: usize = 64 * 1024;
 /// Maximum size of a response. The status of a large fleet must fit.
 const RESPONSE_BYTES_MAX: usize = 32 << 20;

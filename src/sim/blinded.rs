@@ -21,11 +21,11 @@ use crate::sys::clock::{self, simulated as time};
 use crate::sys::files::simulated as disk;
 
 /// The bound for intervals of up to 20 s and a `group_wait` of 10 s.
-const NOTIFIED_WITHIN: Duration = Duration::from_secs(180);
+const NOTIFIED_WITHIN: Duration = Duration::from_mins(3);
 /// How long the faults continue after that, to see that no more messages come.
 const QUIET_FOR: Duration = Duration::from_secs(90);
 /// How long the recovery has to last if the same subject failed in the previous round too.
-const RELAPSE_OVER_AFTER: Duration = Duration::from_secs(600);
+const RELAPSE_OVER_AFTER: Duration = Duration::from_mins(10);
 const ROUNDS: usize = 3;
 
 /// A fault that keeps a running agent from checking its targets.
@@ -142,7 +142,7 @@ fn every_target_is_known_to_be_up_or_its_receiver_was_told_why_not() {
     for seed in seeds(4) {
         let (_time, _disk) = (time::start(seed), disk::start());
         let mut fleet = new_fleet(seed);
-        pass(&mut fleet, Duration::from_secs(60));
+        pass(&mut fleet, Duration::from_mins(1));
         for round in 0..super::brief_or(1, ROUNDS) {
             blind(&mut fleet, clock::mono().after(NOTIFIED_WITHIN + QUIET_FOR));
             pass(&mut fleet, NOTIFIED_WITHIN);

@@ -81,7 +81,7 @@ impl Devices {
             let name = device.name;
             let port = FIRST_PORT + no as u16;
             let group = GROUPS[device.group];
-            let was = device.was.map_or(String::new(), |was| format!(r#","was":"dev{was}""#));
+            let was = device.was.map_or_default(|was| format!(r#","was":"dev{was}""#));
             entries.push(format!(
                 r#"{{"name":"dev{name}","address":"127.0.0.1:{port}","group":"{group}","tags":["{no}"]{was}}}"#
             ));

@@ -293,7 +293,7 @@ impl Fleet {
         let now = clock::mono();
         let host = &mut self.agents[a];
         if host.corrected_at.is_some_and(|at| at <= now) {
-            host.corrected_at = Some(now.after(Duration::from_secs(60)));
+            host.corrected_at = Some(now.after(Duration::from_mins(1)));
             host.wall_at_zero += if (now.0 / 60_000_000).is_multiple_of(2) { 700 } else { -700 };
         }
         if !host.clock_back_at.is_some_and(|at| at <= now || force) {

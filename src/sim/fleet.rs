@@ -30,7 +30,7 @@ pub const TARGETS: usize = 5;
 /// Maximum duration of a storm, in seconds.
 const STORM_MAX_S: u64 = 400;
 /// In a calm, the fleet has to recover within this time.
-const CALM_WITHIN: Duration = Duration::from_secs(240);
+const CALM_WITHIN: Duration = Duration::from_mins(4);
 /// A manager must retry a failing receiver within this time.
 const TRIED_WITHIN: Duration = Duration::from_secs(310);
 /// A failure of the network that begins this soon after a boot may count as part of the power cut.
@@ -40,7 +40,7 @@ pub const SAVED_WITHIN: Duration = Duration::from_secs(10);
 /// How long a calm continues after the recovery, so that all alerts are delivered.
 const CALM_DURATION: Duration = Duration::from_secs(90);
 /// How long the alert for a repeated outage may be held back.
-const REPEAT_HELD_FOR: Duration = Duration::from_secs(180);
+const REPEAT_HELD_FOR: Duration = Duration::from_mins(3);
 /// How long a message may take once no rule holds it back. The receiver's `group_wait` is a second.
 const SENT_WITHIN: Duration = Duration::from_secs(2);
 /// How much longer the calm lasts while targets may be starting. An outage is held back for two minutes

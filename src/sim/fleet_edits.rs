@@ -30,7 +30,7 @@ use crate::sys::files::simulated as disk;
 
 const LASTS: Duration = Duration::from_secs(1_000);
 /// A result can change the evaluation of at most this much time before it.
-const DECIDED_WITHIN: Duration = Duration::from_secs(180);
+const DECIDED_WITHIN: Duration = Duration::from_mins(3);
 const LOADED_WITHIN: Duration = Duration::from_secs(3);
 /// The longest time from an agent's first success to the one that confirms the recovery. It is two
 /// of the longest intervals, because a port's connection budget may not allow any rechecks.

@@ -189,7 +189,7 @@ fn whatever_fails_records_are_kept_and_alerts_are_right() {
     let from = setting("TCPMON_SEED", 1);
     let count = setting("TCPMON_SEEDS", scaled(10, 3000));
     let minutes = setting("TCPMON_MINUTES", brief_or(3, 10));
-    let outcome = seeds(from, count, Duration::from_secs(60 * minutes));
+    let outcome = seeds(from, count, Duration::from_mins(minutes));
     println!(
         "{} runs of {minutes} simulated minutes: {} records, {} faults",
         outcome.runs, outcome.records, outcome.faults
@@ -201,7 +201,7 @@ fn whatever_fails_records_are_kept_and_alerts_are_right() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_held_result_is_dated_by_the_clock_at_its_start() {
-    let config = RunConfig { seed: 41_393, duration: Duration::from_secs(3600) };
+    let config = RunConfig { seed: 41_393, duration: Duration::from_hours(1) };
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
@@ -209,7 +209,7 @@ fn a_held_result_is_dated_by_the_clock_at_its_start() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_gap_hides_no_clock_step() {
-    let config = RunConfig { seed: 41_931, duration: Duration::from_secs(3600) };
+    let config = RunConfig { seed: 41_931, duration: Duration::from_hours(1) };
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
@@ -217,7 +217,7 @@ fn a_gap_hides_no_clock_step() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_repeat_that_begins_just_before_a_calm_is_announced() {
-    let config = RunConfig { seed: 11_000_136, duration: Duration::from_secs(3600) };
+    let config = RunConfig { seed: 11_000_136, duration: Duration::from_hours(1) };
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
@@ -225,7 +225,7 @@ fn a_repeat_that_begins_just_before_a_calm_is_announced() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_target_that_stays_down_after_its_dependency_is_announced() {
-    let config = RunConfig { seed: 12_000_064, duration: Duration::from_secs(3600) };
+    let config = RunConfig { seed: 12_000_064, duration: Duration::from_hours(1) };
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
@@ -233,7 +233,7 @@ fn a_target_that_stays_down_after_its_dependency_is_announced() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_crash_loop_keeps_the_boots_in_order() {
-    let config = RunConfig { seed: 70_160, duration: Duration::from_secs(3600) };
+    let config = RunConfig { seed: 70_160, duration: Duration::from_hours(1) };
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
@@ -241,7 +241,7 @@ fn a_crash_loop_keeps_the_boots_in_order() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_returning_agent_retracts_no_real_outage() {
-    let config = RunConfig { seed: 71_166, duration: Duration::from_secs(3600) };
+    let config = RunConfig { seed: 71_166, duration: Duration::from_hours(1) };
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
@@ -249,7 +249,7 @@ fn a_returning_agent_retracts_no_real_outage() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_records_of_an_undone_fork_return() {
-    let config = RunConfig { seed: 8_000_034, duration: Duration::from_secs(3600) };
+    let config = RunConfig { seed: 8_000_034, duration: Duration::from_hours(1) };
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
@@ -257,14 +257,14 @@ fn the_records_of_an_undone_fork_return() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_delayed_record_is_acknowledged_after_the_next_sync() {
-    let config = RunConfig { seed: 10_000_148, duration: Duration::from_secs(3600) };
+    let config = RunConfig { seed: 10_000_148, duration: Duration::from_hours(1) };
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_same_seed_repeats_a_run() {
-    let config = RunConfig { seed: setting("TCPMON_SEED", 7), duration: Duration::from_secs(1200) };
+    let config = RunConfig { seed: setting("TCPMON_SEED", 7), duration: Duration::from_mins(20) };
     let first = run(config).unwrap_or_else(|violation| panic!("{violation}"));
     assert_eq!(run(config).ok(), Some(first));
 }

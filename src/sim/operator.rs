@@ -300,7 +300,7 @@ impl Operator {
     /// Returns the entries for the `targets` of a fleet file.
     pub fn targets(&self) -> Vec<String> {
         let entry = |(t, entry): (usize, &Entry)| {
-            let goal = entry.goal.map_or(String::new(), |goal| format!(r#","goal":{goal}"#));
+            let goal = entry.goal.map_or_default(|goal| format!(r#","goal":{goal}"#));
             let terms = if entry.is_paused { goal + r#","paused":true"# } else { goal };
             if t == JOB {
                 let (name, period) = (self.name(t), JOB_PERIOD.as_secs());
@@ -311,7 +311,7 @@ impl Operator {
             let host = if t % 2 == 0 { format!("192.0.2.{t}") } else { format!("t{t}.example") };
             let Entry { interval, down_after, up_after, .. } = entry;
             let was = entry.was.filter(|_| t % 2 == 1).map(|was| name_of(t, was));
-            let was = was.map_or(String::new(), |was| format!(r#","was":"{was}""#));
+            let was = was.map_or_default(|was| format!(r#","was":"{was}""#));
             let depends =
                 if self.depends(t) { format!("\"{}\"", self.name(0)) } else { String::new() };
             let agents = (0..AGENTS - self.exceptions.unassigned_agents[t])

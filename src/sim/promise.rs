@@ -15,9 +15,9 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 
 const DOWNTIME_MS: u64 = 300_000;
-const WINDOW: Duration = Duration::from_secs(600);
-const THRESHOLD: Duration = Duration::from_secs(180);
-const LONG_RELAPSE: Duration = Duration::from_secs(1800);
+const WINDOW: Duration = Duration::from_mins(10);
+const THRESHOLD: Duration = Duration::from_mins(3);
+const LONG_RELAPSE: Duration = Duration::from_mins(30);
 /// The time in which a change is noticed and sent.
 const TOLD_WITHIN: Duration = Duration::from_secs(75);
 /// How far a measured length may be from the true one.

@@ -36,7 +36,7 @@ fn sent_and_rehearsed(seed: u64, lasts: Duration) -> [Vec<Notification>; 2] {
             _ => _ = fleet.flip_target(),
         }
     }
-    fleet.run_until(clock::mono().after(Duration::from_secs(60))).expect("a calm end");
+    fleet.run_until(clock::mono().after(Duration::from_mins(1))).expect("a calm end");
     let host = &fleet.managers[0];
     host.enter();
     let until = host.program.as_ref().expect("a manager").now();

@@ -16,7 +16,7 @@ const KILL_WAIT: Duration = Duration::from_millis(20);
 pub fn output(program: impl AsRef<OsStr>, args: &[impl AsRef<OsStr>]) -> Option<String> {
     let mut command = Command::new(program);
     let output = command.args(args).stdin(Stdio::null()).stderr(Stdio::null()).output().ok()?;
-    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+    output.status.success().then(|| String::from_utf8_lossy_owned(output.stdout))
 }
 
 /// If this process has PID 1, as in a container, re-executes the program as the child of a shell.

@@ -65,7 +65,7 @@ impl<R: Read> LineReader<R> {
     pub fn line(&self) -> &[u8] {
         match self.buffered_len.checked_sub(1) {
             Some(newline) => &self.source.buffer()[..newline],
-            None => self.copied.strip_suffix(b"\n").unwrap_or(&self.copied),
+            None => self.copied.trim_suffix(b"\n"),
         }
     }
 

@@ -111,7 +111,7 @@ pub struct LogLimit {
 impl LogLimit {
     /// Returns the line to log, or `None` if `max` lines were already logged in the current minute.
     pub fn allow(&mut self, line: String, max: usize, now: Mono) -> Option<String> {
-        if now.since(self.since) >= Duration::from_secs(60) {
+        if now.since(self.since) >= Duration::from_mins(1) {
             self.since = now;
             self.lines = 0;
         }

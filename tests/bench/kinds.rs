@@ -112,7 +112,7 @@ pub fn measure_in_namespace(setup: &str, argument: &str) -> Vec<f64> {
         .env_remove("LD_LIBRARY_PATH")
         .stderr(Stdio::inherit())
         .output();
-    let said = output.map(|output| output.stdout).unwrap_or_default();
+    let said = output.map_or_default(|output| output.stdout);
     String::from_utf8_lossy(&said).split_whitespace().map_while(|word| word.parse().ok()).collect()
 }
 

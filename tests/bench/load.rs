@@ -236,7 +236,7 @@ impl Site {
     }
 
     pub fn until_rows(&self, rows: u64) {
-        until("the agent has its targets", Duration::from_secs(60), || {
+        until("the agent has its targets", Duration::from_mins(1), || {
             (self.look().rows == rows).then_some(())
         });
     }

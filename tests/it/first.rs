@@ -45,7 +45,7 @@ fn watch_probes_its_arguments_and_deletes_data_of_killed_runs() {
     first.kill();
     let left: Vec<_> = kept().collect();
     assert_eq!(left.len(), 1);
-    set_age(&left[0], Duration::from_secs(600));
+    set_age(&left[0], Duration::from_mins(10));
     let _second = watch();
     assert!(!left[0].exists() && kept().count() == 1);
 }

@@ -26,7 +26,7 @@ impl Guest {
         let host = TcpListener::bind((own_loopback(), 0)).unwrap();
         let address = host.local_addr().unwrap().to_string().parse().unwrap();
         let interval = if preset.is_some() { SCRIPT_TIMEOUT } else { Duration::from_millis(200) };
-        let steps = preset.map(|preset| preset.steps()).unwrap_or_default();
+        let steps = preset.map_or_default(|preset| preset.steps());
         let terms = ProbeSettings {
             script: Script { steps },
             interval,
@@ -52,7 +52,7 @@ impl Guest {
         loop {
             let record = Record::parse(self.peer.record().as_bytes()).unwrap();
             if let Body::Result(sample) = record.body {
-                return sample.failure.map(|failure| failure.text).unwrap_or_default();
+                return sample.failure.map_or_default(|failure| failure.text);
             }
         }
     }

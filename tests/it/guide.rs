@@ -174,7 +174,7 @@ impl Session {
 
     /// Runs a command as it is printed. Returns false if it is one of [`NOT_RUN`].
     fn command(&mut self, line: &str) -> bool {
-        let line = line.strip_prefix("sudo ").unwrap_or(line);
+        let line = line.trim_prefix("sudo ");
         if NOT_RUN.iter().any(|start| line.starts_with(start)) {
             return false;
         }
@@ -502,7 +502,7 @@ fn every_message_that_the_guide_explains_is_in_the_code() {
     sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut programs);
     let trouble = document("docs/guide/troubleshooting.md");
     let cells = trouble.lines().filter_map(|line| line.strip_prefix("| ")?.split_once(" | "));
-    let symptoms = cells.filter_map(|(cell, _)| cell.strip_prefix('`')?.strip_suffix('`'));
+    let symptoms = cells.filter_map(|(cell, _)| cell.strip_circumfix('`', '`'));
     let symptoms: Vec<&str> = symptoms.collect();
     assert!(!symptoms.is_empty());
     for symptom in symptoms {

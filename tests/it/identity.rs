@@ -135,7 +135,7 @@ impl Provider {
         {
             let Device { name, address, .. } = device;
             let group = GROUPS[device.group];
-            let was = device.was.as_ref().map_or(String::new(), |was| format!(r#","was":"{was}""#));
+            let was = device.was.as_ref().map_or_default(|was| format!(r#","was":"{was}""#));
             targets.push(format!(
                 r#"{{"name":"{name}","address":"{address}","group":"{group}","tags":["tag{index}"]{was}}}"#
             ));

@@ -185,7 +185,7 @@ impl Play {
     /// Sends a manager's line with its placeholders filled in. For `<N bytes>` it sends N bytes
     /// without a newline.
     fn send(&mut self, text: &str) {
-        let count = text.strip_prefix('<').and_then(|t| t.strip_suffix(" bytes>"));
+        let count = text.strip_circumfix('<', " bytes>");
         let bytes = match count {
             Some(count) => vec![b'x'; count.parse().unwrap()],
             None => format!("{}\n", self.filled(text)).into_bytes(),

@@ -45,7 +45,7 @@ pub fn table(name: &str, make: impl FnOnce(&HashMap<String, String>) -> Vec<Stri
         let (before, rest) = text.split_once(&mark).unwrap();
         let (old, after) = rest.split_once("\n\n").unwrap();
         let rows = old.lines().filter_map(|row| {
-            let cells = row.strip_prefix("| ")?.strip_suffix(" |")?;
+            let cells = row.strip_circumfix("| ", " |")?;
             Some((cells.split(" | ").next()?.to_string(), cells.rsplit(" | ").next()?.to_string()))
         });
         let new = make(&rows.collect()).join("\n");

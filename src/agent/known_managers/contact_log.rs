@@ -13,10 +13,10 @@ use crate::model::{Mono, Name};
 const FIRST_REPORT_AFTER: Duration = Duration::from_secs(10);
 /// Replaces [`FIRST_REPORT_AFTER`] while the link is flapping.
 const FLAPPING_REPORT_AFTER: Duration = Duration::from_secs(90);
-const REPORT_INTERVAL_MAX: Duration = Duration::from_secs(86_400);
+const REPORT_INTERVAL_MAX: Duration = Duration::from_hours(24);
 /// The number of ended sessions from which a link is flapping, until one lasts [`STABLE_AFTER`].
 const FLAPPING_FROM: u32 = 4;
-const STABLE_AFTER: Duration = Duration::from_secs(600);
+const STABLE_AFTER: Duration = Duration::from_mins(10);
 /// Maximum number of different reasons to log while a link is flapping.
 const REASONS_MAX: usize = 16;
 

@@ -906,7 +906,7 @@ mod tests {
             }
             if are_released {
                 disk::with(|disk| disk.fail(Path::new("/a"), Some((0, disk::Failing::Taken))));
-                run_for(&mut agent, Duration::from_secs(60));
+                run_for(&mut agent, Duration::from_mins(1));
                 disk::with(|disk| disk.fail(Path::new("/a"), None));
             }
             drop((agent, session));
@@ -1039,7 +1039,7 @@ mod tests {
             }
 
             let mut agent = start();
-            run_for(&mut agent, Duration::from_secs(300));
+            run_for(&mut agent, Duration::from_mins(5));
             let (_, mut session) = agent.accept(&hello()).unwrap();
             hear(&mut session, Message::Resume(vec![(epoch, stored).into()])).unwrap();
             let last = agent.ranges()[0].last;

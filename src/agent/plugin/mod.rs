@@ -95,7 +95,7 @@ fn report(check: &Check, result: &CheckResult, now: Wall) -> (String, PluginStat
 /// Formats the response time as `|time=VALUE;WARNING;CRITICAL;MIN;MAX`.
 fn performance_data(check: &Check, elapsed_s: f64) -> String {
     let [warning, critical] = [check.warning, check.critical].map(|limit: Option<Duration>| {
-        limit.map_or(String::new(), |limit| format!("{:.6}", limit.as_secs_f64()))
+        limit.map_or_default(|limit| format!("{:.6}", limit.as_secs_f64()))
     });
     let timeout_s = check.timeout.as_secs_f64();
     format!("|time={elapsed_s:.6}s;{warning};{critical};0.000000;{timeout_s:.6}")

@@ -59,7 +59,7 @@ pub fn run_probe(check: &Check) -> CheckResult {
     match connect(check, deadline) {
         Err(failure) => probe.result.failure = Some(failure),
         Ok(mut client) => {
-            let ip = client.peer.map(|(addr, _)| format!(" to {}", addr.ip())).unwrap_or_default();
+            let ip = client.peer.map_or_default(|(addr, _)| format!(" to {}", addr.ip()));
             probe.trace(format_args!("connected{ip}"));
             let mut outcome = probe.exchange(&mut client);
             if client.connection.is_offer_refused {

@@ -5,7 +5,7 @@ use crate::base::units::Family;
 use crate::model::{Certificate, Failure, Flaw, Tls};
 
 const NOW: Wall = Wall(1_700_000_000_000);
-const DAY: Duration = Duration::from_secs(86_400);
+const DAY: Duration = Duration::from_hours(24);
 
 /// Parses a space-separated command line, in which `_` stands for a space within an argument.
 fn read(plugin: &str, line: &str) -> Result<Check, String> {

@@ -15,9 +15,9 @@ use crate::net::listen;
 use crate::net::position::HostNetwork;
 
 /// How often to look up this host's own addresses, which DHCP may change.
-const OWN_ADDRESSES_INTERVAL: Duration = Duration::from_secs(60);
+const OWN_ADDRESSES_INTERVAL: Duration = Duration::from_mins(1);
 /// How often unchanged LANs are recorded again. A report looks back one hour before its period.
-const LANS_REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
+const LANS_REPEAT_INTERVAL: Duration = Duration::from_mins(30);
 
 impl PoolState {
     /// Looks up this host's own addresses and position, unless that was done recently.

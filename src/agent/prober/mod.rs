@@ -61,7 +61,7 @@ const SPAWN_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// released, such as an on-demand probe.
 const WAITING_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum sleep time while there is nothing to probe.
-const SLEEP_MAX: Duration = Duration::from_secs(3600);
+const SLEEP_MAX: Duration = Duration::from_hours(1);
 
 /// Runs probes on schedule and passes their results to the [`Recorder`].
 pub struct Prober {

@@ -11,7 +11,7 @@ use crate::net::listen;
 use crate::probe::schedule::Job;
 
 /// How long the answers are cached. Asking the system for each probe would add a socket to its cost.
-const VALID_FOR: Duration = Duration::from_secs(300);
+const VALID_FOR: Duration = Duration::from_mins(5);
 /// The address to which Debian resolves the host's own name.
 const OWN_NAME: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
 

@@ -9,7 +9,7 @@ use crate::net::position::HostNetwork;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// A route that is first missed later than this is not the cause of a failure.
-const MISSED_WITHIN: Duration = Duration::from_secs(60);
+const MISSED_WITHIN: Duration = Duration::from_mins(1);
 
 /// All times are on the monitor's clock.
 #[derive(Debug, Default)]

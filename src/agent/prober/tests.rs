@@ -73,7 +73,7 @@ fn a_new_target_that_is_due_sooner_wakes_a_sleeping_worker() {
     let resolver = Resolver::with(|_| Err(io::Error::other("no such host")));
     let same = Arc::clone(&recorder);
     let prober = Prober::start(resolver, AddressFilter::default(), same).unwrap();
-    let seldom = every("seldom", Duration::from_secs(3600));
+    let seldom = every("seldom", Duration::from_hours(1));
     prober.replace_targets(vec![seldom.clone()], false);
     let deadline = clock::mono().after(Duration::from_secs(20));
     // Its second probe comes after minutes.
@@ -108,7 +108,7 @@ fn a_result_that_waits_outlives_the_agent() {
         )
     };
     let target = |name: &str, address: &str| {
-        let target = every(name, Duration::from_secs(3600));
+        let target = every(name, Duration::from_hours(1));
         Target { address: address.parse().unwrap(), ..target }
     };
     let (prober, recorder) = start();
@@ -136,7 +136,7 @@ fn stale_addresses_are_noticed_between_probes() {
         Prober::start(resolver.clone(), AddressFilter::default(), Arc::clone(&recorder)).unwrap();
     let host = "shop.example";
     let addrs = vec!["10.0.0.1".parse().unwrap()];
-    let mut target = every("shop", Duration::from_secs(3600));
+    let mut target = every("shop", Duration::from_hours(1));
     target.address = "shop.example:80".parse().unwrap();
     prober.replace_targets(vec![target.clone()], false);
     simulated::set_mono(prober.next_at().unwrap());
@@ -271,7 +271,7 @@ fn a_late_answer_brings_the_next_probe_forward() {
         let resolver = Resolver::with(|_| Err(io::Error::other("Try again")));
         let reach = AddressFilter::default();
         let prober = Prober::start(resolver.clone(), reach, Arc::clone(&recorder)).unwrap();
-        let mut target = every("printer", Duration::from_secs(3600));
+        let mut target = every("printer", Duration::from_hours(1));
         target.address = "printer.local:631".parse().unwrap();
         prober.replace_targets(vec![target.clone()], false);
         simulated::set_mono(prober.next_at().unwrap());

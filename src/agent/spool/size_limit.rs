@@ -47,7 +47,7 @@ const MERGED_BYTES_MAX: usize = 32 * 1024;
 /// Minimum time between deletions of old records to make room on a full disk. Other programs may
 /// use up the freed space, so deleting continuously could empty the spool without solving the
 /// problem.
-const EVICTION_INTERVAL: Duration = Duration::from_secs(3600);
+const EVICTION_INTERVAL: Duration = Duration::from_hours(1);
 /// The marker that is written after the last record in a preallocated reserve file.
 ///
 /// The file is overwritten in place, so the remains of an older line may follow the marker. The

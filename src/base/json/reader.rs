@@ -242,8 +242,8 @@ impl<'a> Reader<'a> {
         }
         let (whole, exponent) = rest[..len].split_once(['e', 'E']).unwrap_or((&rest[..len], "0"));
         let (whole, fraction) = whole.split_once('.').unwrap_or((whole, "0"));
-        let whole = whole.strip_prefix('-').unwrap_or(whole);
-        let exponent = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
+        let whole = whole.trim_prefix('-');
+        let exponent = exponent.trim_prefix(['+', '-']);
         if ![whole, fraction, exponent].into_iter().all(is_digits)
             || (whole.len() > 1 && whole.starts_with('0'))
         {

@@ -121,7 +121,7 @@ pub(super) fn parse_parts(text: &str) -> Option<Vec<Part<'_>>> {
             continue;
         }
         let (reference, after_name) = after.split_once('}')?;
-        let name = reference.strip_prefix("env:").unwrap_or(reference);
+        let name = reference.trim_prefix("env:");
         if !is_variable_name(name) {
             return None;
         }

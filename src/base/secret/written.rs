@@ -82,7 +82,7 @@ impl<'a> Written<'a> {
     /// Returns the value for display.
     pub fn shown(self) -> String {
         match self {
-            Written::Send(bytes) => String::from_utf8_lossy(&hide_sent(bytes)).into_owned(),
+            Written::Send(bytes) => String::from_utf8_lossy_owned(hide_sent(bytes)),
             Written::Path(path) => hide_in_path(path),
             Written::Export(url) if self.secrecy_in_file() == Secrecy::None => url.to_string(),
             Written::Url(url) | Written::Export(url) | Written::Webhook(url) => {

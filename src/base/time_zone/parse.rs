@@ -7,7 +7,7 @@ use crate::base::units::{Wall, parse_human_duration, parse_utc};
 
 const DATE_LEN: usize = "YYYY-MM-DD".len();
 
-const YEAR: Duration = Duration::from_secs(365 * 86_400);
+const YEAR: Duration = Duration::from_hours(365 * 24);
 
 /// Parses a duration that may begin with a number of years, as in `1y` or `2 years 30d`.
 fn parse_age(text: &str) -> Option<Duration> {

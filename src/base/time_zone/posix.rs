@@ -130,7 +130,7 @@ fn split_abbreviation(text: &str) -> Option<(&str, &str)> {
 
 /// Parses `[+-]hh[:mm[:ss]]` into seconds.
 fn parse_seconds(text: &str, hours_max: i64) -> Option<i64> {
-    let time = text.strip_prefix(['-', '+']).unwrap_or(text);
+    let time = text.trim_prefix(['-', '+']);
     let mut total = 0;
     for (part, (max, unit)) in time.splitn(3, ':').zip([(hours_max, 3600), (59, 60), (59, 1)]) {
         total += number(part, 0..=max)? * unit;

@@ -34,7 +34,7 @@ pub(super) fn parse(file: &[u8]) -> Option<Rules> {
     let is_version_1 = file[4] == 0;
     if !is_version_1 {
         block = read_block(&mut rest, 8)?;
-        let text = rest.strip_prefix(b"\n")?.strip_suffix(b"\n")?;
+        let text = rest.strip_circumfix(b"\n", b"\n")?;
         if !text.is_empty() {
             footer = Some(Rule::parse(std::str::from_utf8(text).ok()?)?);
         }

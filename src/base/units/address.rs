@@ -110,7 +110,7 @@ impl HostPort {
     pub(crate) fn is_loopback(&self) -> bool {
         let name = match &self.host {
             Host::Ip(ip) => return ip.to_canonical().is_loopback(),
-            Host::Name(name) => name.strip_suffix('.').unwrap_or(name),
+            Host::Name(name) => name.trim_suffix('.'),
         };
         let last = name.rsplit('.').next();
         last.is_some_and(|label| label.eq_ignore_ascii_case("localhost"))
@@ -154,7 +154,7 @@ impl FromStr for HostPort {
             Ok(number) if !port.starts_with('0') => number,
             _ => return Err("expected HOST:PORT with a port from 1 to 65535".into()),
         };
-        let in_brackets = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+        let in_brackets = host.strip_circumfix('[', ']');
         let host = match in_brackets.map(Host::parse_ipv6) {
             Some(Some(host)) => host,
             None if is_host(&host_to_ascii(host)) => (&*host_to_ascii(host)).into(),
@@ -181,7 +181,7 @@ pub fn refuse_variable_in_host(host: &str) -> Result<(), String> {
 /// Returns whether `host` is a valid ASCII host name or IPv4 address.
 pub fn is_host(host: &str) -> bool {
     let has_valid_bytes = is_alphanumeric_or(host, b".-_");
-    let labels = host.strip_suffix('.').unwrap_or(host);
+    let labels = host.trim_suffix('.');
     if host.len() > HOST_LEN_MAX || !has_valid_bytes || labels.split('.').any(str::is_empty) {
         return false;
     }

@@ -182,7 +182,7 @@ pub(crate) fn parse_human_duration(text: &str) -> Result<Duration, String> {
 /// Parses a decimal number of seconds such as `0.2` or `2e-1`, truncated to microseconds.
 pub(crate) fn parse_seconds(text: &str) -> Option<Duration> {
     let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-    let number = number.strip_prefix('+').unwrap_or(number);
+    let number = number.trim_prefix('+');
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     let digits = [whole, fraction].concat();
     if !is_digits(&digits) {
@@ -264,7 +264,7 @@ pub(crate) fn parse_utc(text: &str) -> Result<Wall, String> {
 /// are not zero, and milliseconds are dropped.
 pub(crate) fn format_utc(at: Wall) -> String {
     let text = &timestamp(at)[..DATE_TIME_LEN];
-    text.strip_suffix(":00").unwrap_or(text).to_string() + "Z"
+    text.trim_suffix(":00").to_string() + "Z"
 }
 
 /// Parses a date with an optional time and zone. Fractions of a second are dropped.

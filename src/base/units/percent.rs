@@ -10,7 +10,7 @@ pub fn percent_decode(text: &str) -> Option<String> {
 /// Like [`percent_decode_leniently`], but also replaces invalid UTF-8.
 pub fn percent_decode_lossily(text: &str) -> String {
     let bytes = percent_decode_bytes(&escape_stray_percents(text)).unwrap_or_default();
-    String::from_utf8_lossy(&bytes).into_owned()
+    String::from_utf8_lossy_owned(bytes)
 }
 
 fn percent_decode_bytes(text: &str) -> Option<Vec<u8>> {

@@ -63,7 +63,7 @@ impl HttpUrl {
     /// Returns the host, and the port unless it is the default, as in a `Host` header.
     pub fn authority(&self) -> String {
         let address = self.address.to_string();
-        address.strip_suffix(default_port_suffix(self.is_secure)).unwrap_or(&address).to_string()
+        address.trim_suffix(default_port_suffix(self.is_secure)).to_string()
     }
 }
 

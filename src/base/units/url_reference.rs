@@ -44,7 +44,7 @@ impl HttpUrl {
         let authority = String::from_utf8_lossy(&rest[..end]);
         let host = authority.rsplit('@').next().unwrap_or_default();
         // An empty port, as in `host:`, means the default port (RFC 3986, section 3.2.3).
-        let host = host.strip_suffix(':').unwrap_or(host);
+        let host = host.trim_suffix(':');
         let origin = format!("{}://{host}", if is_secure { "https" } else { "http" });
         let root: HttpUrl = origin.parse().map_err(|_| JoinError::InvalidHost)?;
         Ok(HttpUrl { target: root.merge(&encode_non_ascii(&rest[end..])).into(), ..root })

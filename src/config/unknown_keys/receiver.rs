@@ -52,6 +52,6 @@ fn example_receiver(key: &str, written: Value<'_>) -> String {
     }
     // A service that people host themselves needs a `body`, because its URL doesn't give it away.
     let named = ["ntfy", "slack", "discord"].into_iter().find(|name| mentions(name));
-    let body = named.map(|name| format!(r#", "body": "{name}""#)).unwrap_or_default();
+    let body = named.map_or_default(|name| format!(r#", "body": "{name}""#));
     format!(r#"{{ "name": "phone", "webhook": "https://example.org/YOUR-URL"{body} }}"#)
 }

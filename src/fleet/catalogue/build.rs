@@ -141,7 +141,7 @@ impl Catalogue {
         }
         // Use placeholders for the target's `rules` and `label`, which are computed once all
         // entries have been applied.
-        let rules = self.targets.first().map(|first| Arc::clone(&first.rules)).unwrap_or_default();
+        let rules = self.targets.first().map_or_default(|first| Arc::clone(&first.rules));
         let label = state.name.clone();
         self.by_id.insert(id, self.targets.len());
         self.targets.push(CatalogueTarget { id, label, rules, versions: vec![version] });
@@ -370,7 +370,7 @@ impl RulesCache<'_> {
                 }
             }
         }
-        let current = history.pop().map(|(_, rules)| *rules).unwrap_or_default();
+        let current = history.pop().map_or_default(|(_, rules)| *rules);
         Arc::new(Versioned::new(current, history))
     }
 }

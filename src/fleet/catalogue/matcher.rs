@@ -30,7 +30,7 @@ use crate::model::{ByName, Epoch, Failure, FailureKind, Name, Sample, Wall};
 /// How long an offline agent is assumed to keep probing an old target after its name has been
 /// reused for a new one. During this time, the name in a record could refer to either target, so
 /// the address is needed to tell them apart.
-const OFFLINE_MAX: Duration = Duration::from_secs(30 * 86_400);
+const OFFLINE_MAX: Duration = Duration::from_hours(30 * 24);
 /// Replaces the error of a probe at an address that the target had only in another group.
 const FOREIGN_ADDRESS: &str = "the agent has not applied the target's new address";
 
@@ -471,7 +471,7 @@ fn current(all: &[Assignment], at: Wall) -> impl Iterator<Item = &Assignment> {
 /// Returns whether a result at time `at` might belong to another assignment than `nearest`, so that
 /// the probed address must decide.
 fn is_ambiguous(all: &[Assignment], nearest: &Assignment, at: Wall) -> bool {
-    let recent = Span { from: at.before(OFFLINE_MAX), until: at.after(Duration::from_secs(60)) };
+    let recent = Span { from: at.before(OFFLINE_MAX), until: at.after(Duration::from_mins(1)) };
     let mut others = all.iter().filter(|other| other.target_index != nearest.target_index);
     let may_be_claimed = !nearest.span.contains(at) && all.iter().any(|next| at < next.span.from);
     may_be_claimed || others.any(|other| other.span.overlaps(recent))

@@ -479,7 +479,8 @@ impl Catalogue {
     /// Returns the periods between an agent's removal from the fleet and its return.
     pub fn interruptions(&self, agent: &Name) -> Spans {
         let present: Vec<Span> = self.presence(agent).map(|(span, _)| span).collect();
-        let gaps = present.windows(2).map(|pair| Span { from: pair[0].until, until: pair[1].from });
+        let gaps =
+            present.array_windows().map(|[span, next]| Span { from: span.until, until: next.from });
         Spans::from_iter(gaps)
     }
 
@@ -523,7 +524,7 @@ impl Catalogue {
         let with_agent = all.filter(|(_, agents)| agents.contains(agent));
         let mut spans: Vec<Span> = with_agent.filter_map(|(era, _)| era.overlap(period)).collect();
         spans.sort_unstable();
-        spans.windows(2).any(|pair| pair[1].from < pair[0].until)
+        spans.array_windows().any(|[span, next]| next.from < span.until)
     }
 
     /// Returns since when `agent` has been in `group` and in no other, or `None` if it isn't now.

@@ -199,19 +199,21 @@ impl CatalogueTarget {
     /// Returns when the target last moved to another group and a new address in one edit, ignoring
     /// edits after `until`.
     pub fn relocated_by(&self, until: Wall) -> Option<Wall> {
-        let relocation = self.versions.windows(2).rfind(|pair| {
-            pair[1].span.from <= until
-                && pair[0].group != pair[1].group
-                && self.is_foreign_address(&pair[0].state.address, pair[1].span.from)
+        let relocation = self.versions.array_windows().rfind(|[old, new]| {
+            new.span.from <= until
+                && old.group != new.group
+                && self.is_foreign_address(&old.state.address, new.span.from)
         });
-        relocation.map(|pair| pair[1].span.from)
+        relocation.map(|[_, new]| new.span.from)
     }
 
     /// Returns when the target's address last changed, if it ever has.
     pub fn moved_at(&self) -> Option<Wall> {
-        let change =
-            self.versions.windows(2).rfind(|pair| pair[0].state.address != pair[1].state.address);
-        change.map(|pair| pair[1].span.from)
+        let change = self
+            .versions
+            .array_windows()
+            .rfind(|[old, new]| old.state.address != new.state.address);
+        change.map(|[_, new]| new.span.from)
     }
 
     /// Returns when an edit replaced the check that the target had at the time `at`, for example with another
@@ -232,8 +234,10 @@ impl CatalogueTarget {
     pub fn literal_addresses(&self) -> Versioned<Option<IpAddr>> {
         let literal = |version: &Version| version.state.address.literal().map(|addr| addr.ip());
         let mut earlier = Vec::new();
-        for pair in self.versions.windows(2).filter(|pair| literal(&pair[0]) != literal(&pair[1])) {
-            earlier.push((pair[1].span.from, Arc::new(literal(&pair[0]))));
+        for [old, new] in self.versions.array_windows() {
+            if literal(old) != literal(new) {
+                earlier.push((new.span.from, Arc::new(literal(old))));
+            }
         }
         Versioned::new(literal(self.latest()), earlier)
     }

@@ -47,7 +47,7 @@ impl Catalogue {
             changes.push(Change::Started);
         }
         let defaults = rule_settings(fleet.defaults.settings);
-        if self.defaults.last().map(|(_, existing)| *existing).unwrap_or_default() != defaults {
+        if self.defaults.last().map_or_default(|(_, existing)| *existing) != defaults {
             changes.push(Change::Defaults(Arc::new(defaults)));
         }
         let renamed = self.diff_groups(fleet, &identities, &mut changes);

@@ -151,7 +151,7 @@ impl<'c> Occurrences<'c> {
             if pattern.contains('*') {
                 self.with_wildcards.push(self.windows.len());
             } else {
-                let name = pattern.strip_prefix(GROUP).unwrap_or(pattern);
+                let name = pattern.trim_prefix(GROUP);
                 self.by_name.entry(name).or_default().push(self.windows.len());
             }
         }

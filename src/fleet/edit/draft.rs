@@ -192,7 +192,7 @@ fn readings(key: &str, value: &str) -> Vec<String> {
 
 /// Describes a problem in terms of the keys that users type.
 fn describe(Problem { path, text, .. }: &Problem) -> String {
-    match path.strip_prefix("script.").unwrap_or(path) {
+    match path.trim_prefix("script.") {
         "" => text.clone(),
         path => format!("{path}: {text}"),
     }

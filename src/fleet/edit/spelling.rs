@@ -105,7 +105,7 @@ fn merge_list(
 
 /// Splits the canonical form of a list into its entries. Returns `None` if it is empty.
 fn entry_lines(list: &str) -> Option<Vec<&str>> {
-    Some(list.strip_prefix("[ ")?.strip_suffix(" ]")?.split(",\n").collect())
+    Some(list.strip_circumfix("[ ", " ]")?.split(",\n").collect())
 }
 
 /// Like [`merge_entry`], unless that would change a name or title that the parser derives.

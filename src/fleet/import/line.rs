@@ -169,8 +169,8 @@ pub(super) fn has_faulty_port(line: &str) -> bool {
         || ((is_ip(first) || is_domain(first))
             && split_first_word(rest).0.split(',').all(is_number))
         || split_words(line)
-            .windows(2)
-            .any(|pair| is_number(pair[1]) && Role::of(pair[0]) == Role::Port)
+            .array_windows()
+            .any(|[label, value]| is_number(value) && Role::of(label) == Role::Port)
 }
 
 /// Returns the hosts in a line without a port, each after its name, which may be empty.

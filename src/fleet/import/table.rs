@@ -228,7 +228,8 @@ fn name_after_first_column(cells: &mut [Cell]) {
 
 /// Returns the number of characters in front of `part`, which is a slice of `line`.
 fn position(part: &str, line: &str) -> usize {
-    line[..part.as_ptr().addr() - line.as_ptr().addr()].chars().count()
+    let range = line.substr_range(part).expect("the part is a slice of the line");
+    line[..range.start].chars().count()
 }
 
 #[cfg(test)]

@@ -86,7 +86,7 @@ fn strip_comment(line: &str) -> &str {
 /// Returns whether `line` carries no data: it is blank, a row of empty cells, a horizontal rule, or
 /// Excel's `sep=;` directive.
 pub(super) fn is_divider(line: &str) -> bool {
-    let line = line.strip_prefix("sep=").unwrap_or(line);
+    let line = line.trim_prefix("sep=");
     line.chars().all(|c| c.is_whitespace() || ",;|-:=+".contains(c))
 }
 
@@ -102,7 +102,7 @@ pub(super) fn detect_separator(line: &str) -> char {
     let is_quoted = !start.starts_with(char::is_alphanumeric) && !start.contains([' ', '\t', '=']);
     let text = if is_quoted { line } else { start }.trim_matches([' ', '\t', '\u{200b}']);
     // Ignore a trailing separator, which is often left over from copying an item out of a list.
-    let text = text.strip_suffix([',', ';']).unwrap_or(text);
+    let text = text.trim_suffix([',', ';']);
     SEPARATORS
         .into_iter()
         .find(|separator| split_at_most(text, *separator, 2).len() > 1)

@@ -75,7 +75,7 @@ fn refuse_ambiguous(of_url: &Preset, script: Option<Value<'_>>, keys: &mut Keys<
     let in_script = |option| script?.get(option).filter(|value| value.kind() != Kind::Null);
     let given = |option| keys.given_or_empty(option).or_else(|| in_script(option));
     let has_password = given("password").is_some() || of_url.http.password.is_some();
-    let method = given("method").map(scalar).unwrap_or_default();
+    let method = given("method").map_or_default(scalar);
     let lacks_request_body =
         given("request_body").is_none() && matches!(&*method, "post" | "put" | "patch");
 

@@ -23,7 +23,7 @@ use crate::model::Mono;
 
 /// The longest time for which a probe result is held back while its cause is unknown. This is about
 /// twice the time needed to detect an unresponsive router (three missed pings).
-const HOLD_MAX: Duration = Duration::from_secs(60);
+const HOLD_MAX: Duration = Duration::from_mins(1);
 /// After this many consecutive failures have been blamed on a target, its further failures are
 /// recorded without delay.
 pub(super) const CONFIRMED_AFTER: u32 = 2;

@@ -28,12 +28,12 @@ const RESUMABLE_FOR: Duration = Duration::from_secs(90);
 /// How long a suspicion must last to be saved, and how long after the last failure. Most end at
 /// once.
 const SUSPICION_DELAY: Duration = Duration::from_secs(1);
-const SUSPICION_SPACING: Duration = Duration::from_secs(60);
+const SUSPICION_SPACING: Duration = Duration::from_mins(1);
 /// How often the far ends of a healthy line are compared with the saved ones.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(5);
 /// How often a mere change of their addresses is saved. Some names lead elsewhere with every
 /// lookup.
-const ADDRESSES_INTERVAL: Duration = Duration::from_secs(3600);
+const ADDRESSES_INTERVAL: Duration = Duration::from_hours(1);
 /// Maximum number of saved far ends, which is far more than any verdict needs.
 const FAR_ENDS_MAX: usize = 64;
 /// The greatest saved time, which leaves room for any later one.

@@ -21,7 +21,7 @@ use crate::probe::schedule::host_no;
 /// The ports on which a portal may answer in place of the host.
 const WEB_PORTS: [u16; 2] = [80, 443];
 /// Far ends have stopped together if they did so within this time.
-pub(super) const TOGETHER: Duration = Duration::from_secs(60);
+pub(super) const TOGETHER: Duration = Duration::from_mins(1);
 /// The time between a manager's keepalives.
 const KEEPALIVE: Duration = Duration::from_secs(10);
 /// The number of missed pings after which a manager that can't be dialled has stopped.

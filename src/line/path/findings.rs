@@ -11,7 +11,7 @@ use crate::model::{Doubt, Mono, Router};
 
 /// How often an ongoing network fault is recorded again. This must be under an hour, because a
 /// report looks back only one hour before its period to find faults that had already begun.
-pub(super) const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
+pub(super) const REPEAT_INTERVAL: Duration = Duration::from_mins(30);
 /// A shorter interruption of the line is taken for a few lost packets, and is not reported.
 const INTERRUPTION_MIN: Duration = Duration::from_secs(4);
 /// The same on a lossy line.

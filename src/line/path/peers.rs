@@ -19,7 +19,7 @@ pub(super) const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a manager or remote agent is remembered after the last contact with it. The age of a
 /// contact is measured against the latest response from any public address rather than the current
 /// time, so that contacts don't expire during an internet outage.
-const CONTACT_LIFETIME: Duration = Duration::from_secs(600);
+const CONTACT_LIFETIME: Duration = Duration::from_mins(10);
 /// Maximum number of managers and remote agents to track. The limit can be low, because it takes
 /// only a few hosts to distinguish an internet outage from coincidental failures.
 const CONTACTS_MAX: usize = 32;

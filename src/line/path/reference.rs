@@ -25,7 +25,7 @@ use crate::probe::hop::{ECHO_TTL, HopPing, HopReply, PATIENT_TIMEOUT, Purpose};
 const PERIOD_MIN: Duration = Duration::from_secs(1);
 const PERIOD_MAX: Duration = Duration::from_secs(10);
 /// The time between pings in the second IP family, while nothing suggests that it has failed.
-const STANDBY_PERIOD: Duration = Duration::from_secs(1800);
+const STANDBY_PERIOD: Duration = Duration::from_mins(30);
 /// Maximum time to wait for a router's reply on a fast line. The wait is shorter if the next ping
 /// is due sooner.
 const TIMEOUT_MAX: Duration = Duration::from_secs(2);
@@ -44,15 +44,15 @@ const REPLIES_MAX: usize = 60;
 /// The first delay before testing again whether the gateway answers pings at its own address. The last
 /// test may just have been lost. The delay doubles after each one, up to `TRIAL_DELAY_MAX`.
 const TRIAL_DELAY_MIN: Duration = Duration::from_secs(20);
-const TRIAL_DELAY_MAX: Duration = Duration::from_secs(600);
+const TRIAL_DELAY_MAX: Duration = Duration::from_mins(10);
 /// The longest delay for a gateway that used to answer.
-const RETRIAL_DELAY_MAX: Duration = Duration::from_secs(60);
+const RETRIAL_DELAY_MAX: Duration = Duration::from_mins(1);
 /// The greatest TTL to try when searching for the ISP's first router.
 const TTL_MAX: u64 = 8;
 /// The initial delay before retrying a failed search for the ISP's router. It doubles after each
 /// failure, up to `SEARCH_DELAY_MAX`.
 const SEARCH_DELAY_MIN: Duration = Duration::from_secs(10);
-const SEARCH_DELAY_MAX: Duration = Duration::from_secs(3600);
+const SEARCH_DELAY_MAX: Duration = Duration::from_hours(1);
 
 /// How the routers are reached. This is saved so that an agent that restarts during an outage can
 /// still ping both.

@@ -11,13 +11,13 @@ use crate::model::line::{HOPS_MAX, Hop};
 use crate::probe::hop::{HopPing, HopReply, Purpose};
 
 /// Minimum time between the starts of two traces.
-const SPACING: Duration = Duration::from_secs(60);
+const SPACING: Duration = Duration::from_mins(1);
 const TIMEOUT: Duration = Duration::from_secs(1);
 const TRIES_PER_HOP: u64 = 2;
 /// The path is taken to have ended after this many hops in a row that don't reply.
 const SILENT_HOPS_MAX: u64 = 4;
 /// How long a target behind the line, such as one in a VPN, gets to return before it is traced.
-const RETURNS_WITHIN: Duration = Duration::from_secs(60);
+const RETURNS_WITHIN: Duration = Duration::from_mins(1);
 
 /// The failure that a trace explains. The line sorts first, so it is traced first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -11,12 +11,12 @@ use crate::model::Mono;
 
 /// This many gaps within [`GAPS_WITHIN`] make the symptom.
 const GAPS_MIN: usize = 3;
-pub(super) const GAPS_WITHIN: Duration = Duration::from_secs(900);
+pub(super) const GAPS_WITHIN: Duration = Duration::from_mins(15);
 /// A first gap that comes this long before the second counts, but doesn't date the symptom.
-const ISOLATED_AFTER: Duration = Duration::from_secs(300);
+const ISOLATED_AFTER: Duration = Duration::from_mins(5);
 /// Gaps amid this much scattered loss wait for [`LOSS_PROVED_WITHIN`], because loss describes them better.
 const LOSSY_RATE: f64 = 0.05;
-const LOSS_PROVED_WITHIN: Duration = Duration::from_secs(300);
+const LOSS_PROVED_WITHIN: Duration = Duration::from_mins(5);
 
 /// Returns the drop-outs that the `gaps` prove `from` that time on, if any.
 pub(super) fn detect(

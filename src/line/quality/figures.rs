@@ -71,7 +71,7 @@ pub(super) fn loss(
         lost: count.lost,
         unconfirmed: !is_proven && !is_confirmed,
         degraded_per_mille: heavy.map(|it| it.sighting.amount / 1000).filter(|amount| *amount > 0),
-        place: heavy.map(|it| it.condition.place).unwrap_or_default(),
+        place: heavy.map_or_default(|it| it.condition.place),
         recovering: watch.is_recovering(now),
         ..LineQuality::default()
     }

@@ -18,12 +18,12 @@ use crate::model::Mono;
 use crate::model::line::LossPlace;
 
 /// How long the loss must be low for the line to recover.
-pub(super) const RECOVERY: Duration = Duration::from_secs(300);
+pub(super) const RECOVERY: Duration = Duration::from_mins(5);
 /// The time spans in which loss is sought. The short ones find a high loss quickly, and the longest is
 /// for a host that can't ping.
 const SPANS: [Duration; 5] =
-    [Duration::from_secs(30), MINUTE, Duration::from_secs(120), RECOVERY, LONGEST_SPAN];
-const LONGEST_SPAN: Duration = Duration::from_secs(600);
+    [Duration::from_secs(30), MINUTE, Duration::from_mins(2), RECOVERY, LONGEST_SPAN];
+const LONGEST_SPAN: Duration = Duration::from_mins(10);
 
 /// The share of the threshold from which loss is suspected.
 const SUSPICION_SHARE: f64 = 0.7;

@@ -11,11 +11,11 @@ use crate::model::{INITIAL_RTO_US, Mono, network_of};
 use crate::probe::hop::{HopPing, HopReply, Purpose};
 
 /// A host that has not responded for this long may be replaced.
-const REPLACEABLE_AFTER: Duration = Duration::from_secs(300);
+const REPLACEABLE_AFTER: Duration = Duration::from_mins(5);
 /// If the followed target of a host is not probed for this long, another one takes its place.
 const FOLLOWED_FOR: Duration = Duration::from_secs(20);
 /// How long a host that ignores pings is left alone.
-const ECHO_RETRY_AFTER: Duration = Duration::from_secs(600);
+const ECHO_RETRY_AFTER: Duration = Duration::from_mins(10);
 /// Minimum time between two probes of a host that are measured, which bounds the number of packets.
 pub(super) const PROBE_SPACING: Duration = Duration::from_millis(900);
 /// Maximum number of round-trip times per host and period.

@@ -14,7 +14,7 @@ use crate::model::Mono;
 use crate::model::symptom::{SymptomSettings, slow_above_us};
 
 const SLOW_MINUTES_MIN: usize = 5;
-const COUNTED_FOR: Duration = Duration::from_secs(600);
+const COUNTED_FOR: Duration = Duration::from_mins(10);
 /// A first usual value takes this many round trips, which span this long, within [`COUNTED_FOR`].
 const LEARNING_SAMPLES_MIN: usize = 3;
 const LEARNING_SPAN_MIN: Duration = Duration::from_secs(80);

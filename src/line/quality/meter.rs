@@ -26,7 +26,7 @@ use crate::probe::hop::{HopPing, HopReply, Purpose};
 const FIRST_PERIOD: Duration = Duration::from_secs(15);
 /// The longest period of a line without loss. Each record costs an fsync and two packets, which is
 /// all that an agent with rare probes writes.
-const CALM_PERIOD_MAX: Duration = Duration::from_secs(300);
+const CALM_PERIOD_MAX: Duration = Duration::from_mins(5);
 /// If a ping's timeout is noticed this late, the agent was too busy to see a reply.
 const OVERLOADED_AFTER: Duration = Duration::from_millis(1500);
 /// The time between connections that measure a degraded line.

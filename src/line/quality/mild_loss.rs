@@ -18,13 +18,13 @@ const LOSS_WEIGHT: usize = 54;
 const SUM_MIN: usize = 11 * LOSS_WEIGHT;
 /// The share of the packets that must have been lost, in at least the last [`MEASURED_FOR`].
 const RATE_MIN: f64 = 0.025;
-const MEASURED_FOR: Duration = Duration::from_secs(300);
+const MEASURED_FOR: Duration = Duration::from_mins(5);
 /// How long the loss must last, which is longer than a speed test.
-const LENGTH_MIN: Duration = Duration::from_secs(120);
+const LENGTH_MIN: Duration = Duration::from_mins(2);
 /// A loss from this rate is first left to the detector of heavy loss, for [`MEASURED_FOR`].
 const HEAVY_RATE: f64 = 0.15;
 /// How long the few pings of the ISP's router get to show a loss, before the path to the manager is blamed.
-const ROUTER_LOSES_WITHIN: Duration = Duration::from_secs(600);
+const ROUTER_LOSES_WITHIN: Duration = Duration::from_mins(10);
 /// The fewest recent losses that prolong the symptom.
 const FURTHER_LOST_MIN: u64 = 3;
 

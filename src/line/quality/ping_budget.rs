@@ -28,12 +28,12 @@ const REPEATED_AFTER: Duration = Duration::from_millis(500);
 /// A router whose allowance is used up answers no more of that one.
 const EXHAUSTED_REPLIES_MAX: u32 = 2;
 /// For how long before such a burst a limit may have been dropping pings.
-const EXHAUSTED_WITHIN: Duration = Duration::from_secs(60);
+const EXHAUSTED_WITHIN: Duration = Duration::from_mins(1);
 /// For how long the result of a burst holds, unless losses call for another.
-const VALID_FOR: Duration = Duration::from_secs(3600);
+const VALID_FOR: Duration = Duration::from_hours(1);
 /// The number of losses that call for one after a new result, or after this long without any.
 const LOSSES_MIN: u32 = 3;
-const CALM_AFTER: Duration = Duration::from_secs(300);
+const CALM_AFTER: Duration = Duration::from_mins(5);
 /// That number grows while the result stays the same. Beyond this, a lifted budget is no longer tested.
 const LOSSES_MAX: u32 = 12;
 
@@ -205,7 +205,7 @@ mod tests {
 
     /// Loses one ping at that `minute`, and returns whether a burst follows, which the router passes.
     fn is_tested_after_loss(budget: &mut PingBudget, minute: u64) -> bool {
-        let now = Mono(0).after(Duration::from_secs(60 * minute));
+        let now = Mono(0).after(Duration::from_mins(minute));
         budget.record_loss(now);
         budget.record_answer([203, 0, 113, 1].into());
         let Some(pings) = budget.take_burst(now) else { return false };

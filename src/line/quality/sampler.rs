@@ -29,9 +29,9 @@ const ROUTER_INTERVAL: Duration = Duration::from_secs(10);
 /// The traffic that extra pings may use in the long run. This is 124 MB a month.
 const BYTES_PER_SECOND: u64 = 48;
 /// How far ahead samples may spend that, which allows for 17 hours of sampling once a second.
-const CREDIT: Duration = Duration::from_secs(86_400);
+const CREDIT: Duration = Duration::from_hours(24);
 /// How much further fast rounds may, so that a spent budget doesn't delay the proof of heavy loss.
-const RESERVE: Duration = Duration::from_secs(7200);
+const RESERVE: Duration = Duration::from_hours(2);
 /// The bytes of a ping and its reply, with their Ethernet headers.
 const IPV4_PING_BYTES: u64 = 2 * 58;
 const IPV6_PING_BYTES: u64 = 2 * 78;
@@ -207,7 +207,7 @@ mod tests {
             watch.suspicion = Some(suspicion);
             let mut sampler = Sampler::default();
             let mut total = 0;
-            while now.since(Mono(0)) < Duration::from_secs(31 * 86_400) {
+            while now.since(Mono(0)) < Duration::from_hours(31 * 24) {
                 now = sampler.next_sample(&hosts, &watch).unwrap().0;
                 hosts.ping(1, Purpose::Sample, now);
                 sampler.charge(ip, &watch, now);

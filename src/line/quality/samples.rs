@@ -11,7 +11,7 @@ use crate::model::{Mono, micros};
 pub(super) const ROUTER: usize = 0;
 pub(super) const HOSTS: Range<usize> = ROUTER + 1..GATEWAY;
 pub(super) const GATEWAY: usize = 5;
-pub(super) const MINUTE: Duration = Duration::from_secs(60);
+pub(super) const MINUTE: Duration = Duration::from_mins(1);
 /// Newer samples are ignored, because their replies are known before their losses.
 pub(super) const SETTLED_AFTER: Duration = Duration::from_secs(6);
 /// For how long a stray loss makes the line a suspect for the failure of a target.
@@ -19,7 +19,7 @@ const STRAY_LOSS_WITHIN: Duration = Duration::from_secs(30);
 /// For how long a late reply does. On a line that stays slow, each host is pinged more often than this.
 const SLOW_WITHIN: Duration = Duration::from_secs(45);
 /// How long samples are kept. A loss of 3 % can take most of this time to show.
-pub(super) const KEPT_FOR: Duration = Duration::from_secs(1800);
+pub(super) const KEPT_FOR: Duration = Duration::from_mins(30);
 /// Maximum number of samples, which only targets with very short intervals reach.
 const SAMPLES_MAX: usize = 8192;
 /// A reply that takes longer is useless for a call, although it is not lost.

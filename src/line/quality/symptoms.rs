@@ -26,9 +26,9 @@ use crate::model::symptom::{
 use crate::model::{Mono, millis};
 
 /// How long sampling lasts after a lost or late reply.
-const SAMPLED_FOR: Duration = Duration::from_secs(300);
+const SAMPLED_FOR: Duration = Duration::from_mins(5);
 /// Heavy loss has stopped once it has not been seen for this long.
-const STOPPED_AFTER: Duration = Duration::from_secs(60);
+const STOPPED_AFTER: Duration = Duration::from_mins(1);
 /// How often the symptoms are judged, and how often heavy loss is while it may be beginning.
 const JUDGEMENT_INTERVAL: Duration = Duration::from_secs(15);
 const URGENT_INTERVAL: Duration = Duration::from_secs(2);

@@ -178,7 +178,7 @@ fn a_manager_is_measured_with_connections_only_if_it_ignores_pings() {
             let mut meter = meter(&[host]);
             echoes(&mut meter, host, letters);
             let expected = expected && host == MANAGER;
-            let every_minute = (ip(MANAGER), Duration::from_secs(60));
+            let every_minute = (ip(MANAGER), Duration::from_mins(1));
             assert_eq!(meter.connections(), expected.then_some(every_minute), "{host} {letters}");
         }
     }

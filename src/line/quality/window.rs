@@ -14,7 +14,7 @@ use super::samples::{
 use crate::model::Mono;
 
 /// If replies take longer than this to resume, that is an outage or high latency instead of a gap.
-pub(super) const GAP_MAX: Duration = Duration::from_secs(60);
+pub(super) const GAP_MAX: Duration = Duration::from_mins(1);
 /// This many consecutive misses are an outage of a host, if others answer meanwhile.
 pub(super) const OUTAGE_RUN_MIN: usize = 5;
 const MINUTE_US: u64 = 60_000_000;

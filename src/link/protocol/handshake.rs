@@ -463,7 +463,7 @@ mod tests {
             let lines = wire.recorded.iter().map(|line| std::str::from_utf8(line).unwrap());
             for (line, (said, secret)) in lines.clone().zip([(said.as_str(), 1), ("", 2)]) {
                 let start = format!("{{\"msg\":\"open\",\"version\":1{said},\"public\":\"");
-                let public = line.strip_prefix(&start).and_then(|rest| rest.strip_suffix("\"}"));
+                let public = line.strip_circumfix(&start, "\"}");
                 let mut expected = Vec::new();
                 base64_encode(&x25519_public(&[secret; 32]), &mut expected);
                 assert_eq!(public.map(str::as_bytes), Some(&expected[..]), "{line}");

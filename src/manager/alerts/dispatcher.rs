@@ -23,9 +23,9 @@ use crate::sys::threads::{self, STACK_BYTES, lock};
 use crate::sys::{clock, environment, log};
 
 /// Maximum time that an idle delivery thread waits before it checks for work.
-const IDLE_WAIT_MAX: Duration = Duration::from_secs(60);
+const IDLE_WAIT_MAX: Duration = Duration::from_mins(1);
 /// How often a server's new address is saved. Some names lead elsewhere with every lookup.
-const ADDRESS_INTERVAL: Duration = Duration::from_secs(3600);
+const ADDRESS_INTERVAL: Duration = Duration::from_hours(1);
 
 #[derive(Debug, Default)]
 pub struct Receivers(Mutex<BTreeMap<Name, Arc<Running>>>);
@@ -144,7 +144,7 @@ impl Running {
         let name = &rule.name;
         let path = manager.data().join("alerts").join(format!("{name}.json"));
         let file = StateFile::new(path, "a receiver's state");
-        let mut state = file.load_with_spare()?.map(SavedReceiver::into_state).unwrap_or_default();
+        let mut state = file.load_with_spare()?.map_or_default(SavedReceiver::into_state);
         // If the list of outages could not be saved or was damaged, its numbers are used again. The
         // receiver must not skip those outages as already reported.
         let last_outage = manager.last_saved_outage();

@@ -102,7 +102,7 @@ use zones::Zones;
 
 /// How far a stored record may be ahead of the clock and count as current, as happens on a host that
 /// resumes from its last saved time. A later one is from before the clock was set back.
-const AHEAD_MAX: Duration = Duration::from_secs(600);
+const AHEAD_MAX: Duration = Duration::from_mins(10);
 
 /// The current state of all targets and agents, and the most recent events.
 #[derive(Debug, Default)]

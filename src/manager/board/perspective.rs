@@ -55,7 +55,7 @@ mod tests {
     #[test]
     fn only_screens_drop_the_results_of_a_site_without_contact() {
         let mut play = Play::new(&["a", "b"], &["dead", "own", "shared"], MAJORITY);
-        play.fleet.defaults.settings.interval = Some(Duration::from_secs(300));
+        play.fleet.defaults.settings.interval = Some(Duration::from_mins(5));
         let mut play = play.only("dead", "a").only("own", "a");
         play.rows(10, "b", "..+");
         play.rows(10, "a", "x++ x++ x++");
@@ -77,7 +77,7 @@ mod tests {
     #[test]
     fn sites_without_contact_leave_no_majority_against_a_target_that_is_reached() {
         let mut play = Play::new(&["a", "b", "c", "d", "e"], &["web"], MAJORITY);
-        play.fleet.defaults.settings.interval = Some(Duration::from_secs(300));
+        play.fleet.defaults.settings.interval = Some(Duration::from_mins(5));
         play.show(0);
         for agent in ["a", "b", "c"] {
             play.rows(10, agent, "+ + +");

@@ -55,7 +55,7 @@ mod tests {
 
     #[test]
     fn the_fastest_target_sets_the_pace_until_its_results_stop() {
-        let hour = Some(Duration::from_secs(3600));
+        let hour = Some(Duration::from_hours(1));
         let mut flow = ResultFlow::default();
         flow.record(Some(Duration::from_secs(10)), at(0));
         flow.record(hour, at(1));

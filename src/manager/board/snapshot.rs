@@ -364,7 +364,7 @@ impl<'a> TargetStatus<'a> {
             overall: *overall,
             last_us: latest_row.and_then(|row| row.us),
             why: failed_row.and_then(|row| row.why),
-            text: failed_row.map(|row| &*row.text).unwrap_or_default(),
+            text: failed_row.map_or_default(|row| &*row.text),
             certificate: worst(rows.iter().filter_map(|row| row.certificate.as_ref())),
             latest: recent_stats(&rows),
             loss: highest_loss(rows.iter().map(|row| row.loss)),

@@ -15,10 +15,10 @@ use crate::model::{Name, Wall};
 
 /// How long a target may be without an agent before this is reported. The delay allows the fleet
 /// file to be edited in several steps.
-const EDIT_GRACE: Duration = Duration::from_secs(60);
+const EDIT_GRACE: Duration = Duration::from_mins(1);
 /// The delay before a target is reported as unassigned, if its agent has been invited but has not
 /// joined yet. This allows time to install the agent.
-const JOIN_GRACE: Duration = Duration::from_secs(3600);
+const JOIN_GRACE: Duration = Duration::from_hours(1);
 const NOT_JOINED: &str = "the invited agent has not joined";
 
 #[derive(Debug)]

@@ -65,7 +65,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
 /// Returns NAME, which may be written as `alert:NAME`, like in other commands.
 fn receiver_name(args: &Args) -> &str {
     let name = &args.positionals()[1];
-    name.strip_prefix("alert:").unwrap_or(name)
+    name.trim_prefix("alert:")
 }
 
 /// Returns the text of [`describe_result`], or with `--json` the same as a document.

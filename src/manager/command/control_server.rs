@@ -65,11 +65,9 @@ pub(super) fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String>
         [INVITE, agent, address @ ..] => {
             invite::handle_invite(core, agent, address.first().copied())
         }
-        [LISTEN_ADDRESS] => Ok(core.listens_on.get().map(ToString::to_string).unwrap_or_default()),
+        [LISTEN_ADDRESS] => Ok(core.listens_on.get().map_or_default(ToString::to_string)),
         [REVOKE, agent] => invite::handle_revoke(core, &agent.parse()?).map(|()| String::new()),
-        [TOKEN_FILE] => {
-            Ok(core.token_file.get().map_or(String::new(), |file| file.display().to_string()))
-        }
+        [TOKEN_FILE] => Ok(core.token_file.get().map_or_default(|file| file.display().to_string())),
         [shared_page::REQUEST] => shared_page::handle_request(core),
         [glance::REQUEST, names @ ..] => Ok(glance::handle_request(core, names)),
         [NEVER_UP] => Ok(remove::handle_never_up(core)),

@@ -323,7 +323,7 @@ fn remove_revoked(fleet: &mut Fleet, name: &Name, path: &Path) -> Result<String>
 pub(super) fn agent_name(args: &Args) -> Result<Name, EarlyExit> {
     let name =
         args.positionals().first().ok_or_else(|| EarlyExit::Usage("NAME is missing".into()))?;
-    name.strip_prefix(AGENT).unwrap_or(name).parse().map_err(|expected: String| {
+    name.trim_prefix(AGENT).parse().map_err(|expected: String| {
         EarlyExit::Usage(cli::invalid_value_error("NAME", &expected, name))
     })
 }

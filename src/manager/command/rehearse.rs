@@ -44,7 +44,7 @@ pub const REHEARSE: FileOperation = FileOperation("@rehearse", |data, input| {
 });
 
 /// Length of the period that the menu's `rehearse` command replays.
-const MENU_PERIOD: Duration = Duration::from_secs(7 * 86_400);
+const MENU_PERIOD: Duration = Duration::from_hours(7 * 24);
 
 /// The parameters of a rehearsal, which replays past results against alert rules.
 ///

@@ -35,7 +35,7 @@ use crate::sys::terminal::lines;
 use crate::sys::{clock, container, host, log};
 
 /// Maximum value of `--flush`. Agents have to keep their results until the manager flushes them.
-const FLUSH_MAX: Duration = Duration::from_secs(3600);
+const FLUSH_MAX: Duration = Duration::from_hours(1);
 /// Maximum time between two checks for new events. A change of state triggers a check sooner.
 const EVENT_POLL_MAX: Duration = Duration::from_secs(10);
 /// Minimum time between two checks for new events. Without it, every batch of results would trigger

@@ -36,7 +36,7 @@ pub(super) fn open(core: &Core) -> Result<()> {
 
 pub(super) fn handle_request(core: &Core) -> Result<String> {
     open(core)?;
-    Ok(core.http_address().map(|address| address.to_string()).unwrap_or_default())
+    Ok(core.http_address().map_or_default(|address| address.to_string()))
 }
 
 /// Returns the address at which the listener of `--http` is published. In a container, that is the

@@ -27,7 +27,7 @@ use crate::model::maintenance::{AGENT, GROUP, Span};
 use crate::model::wording::{NOT_MEASURED, POOR, Status};
 
 /// How far back incidents are listed. They are read from the stored records on each request.
-const RECENT: Duration = Duration::from_secs(24 * 3600);
+const RECENT: Duration = Duration::from_hours(24);
 /// Maximum number of incidents, and of addresses, that are listed.
 const LISTED_MAX: usize = 10;
 /// Maximum number of targets that are named for each state.

@@ -122,7 +122,7 @@ pub fn describe_monitoring(core: &Core) -> String {
 
     let fleet = core.fleet();
     let targets = pluralize(fleet.targets.len(), "target");
-    let agents = fleet.count_agents().map(|agents| format!(" from {agents}")).unwrap_or_default();
+    let agents = fleet.count_agents().map_or_default(|agents| format!(" from {agents}"));
     match core.fleet_path() {
         Some(path) if core.load_error().is_none() => {
             format!("monitoring {targets}{agents}, as configured in {}", path.display())
@@ -151,8 +151,7 @@ pub fn summary(core: &Core) -> String {
 
     let connected = snapshot.connected().count();
     let agents = core.fleet().count_agents();
-    let agents =
-        agents.map(|agents| format!("{agents} ({connected} connected), ")).unwrap_or_default();
+    let agents = agents.map_or_default(|agents| format!("{agents} ({connected} connected), "));
     let targets = count_targets(&snapshot);
     format!(
         "Configuration: {}\n{agents}{targets}\n{refusals}{}",
@@ -379,7 +378,7 @@ fn target_details(
     });
 
     targets_table(snapshot, std::slice::from_ref(target), columns)
-        + &probers.map(|probers| format!("\n{probers}\n")).unwrap_or_default()
+        + &probers.map_or_default(|probers| format!("\n{probers}\n"))
         + &describe_resolution(core, target.name)
         + &describe_check(&fleet, target, &snapshot.zone)
         + &url.unwrap_or_default()
@@ -448,7 +447,7 @@ fn outage_rows(core: &Core, target: &Name, snapshot: &Snapshot) -> Vec<[String; 
 
 /// Returns lines that say what a target's check does, and when a heartbeat's job ran and is due.
 fn describe_check(fleet: &Fleet, target: &TargetStatus<'_>, zone: &Zone) -> String {
-    let mut facts = fleet.target(target.name).map(FleetTarget::describe_check).unwrap_or_default();
+    let mut facts = fleet.target(target.name).map_or_default(FleetTarget::describe_check);
     for row in &target.rows {
         let describe =
             |run: JobRun| format!("{}, {}", zone.local(run.at), RunResult::of(run).as_str());

@@ -76,7 +76,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
 
     let ValidFile { fleet, warnings } = outcome.map_err(|found| explain(&path, found))?;
     let file = path.display();
-    let agents = fleet.count_agents().map(|agents| format!("{agents}, ")).unwrap_or_default();
+    let agents = fleet.count_agents().map_or_default(|agents| format!("{agents}, "));
     let targets = pluralize(fleet.targets.len(), "target");
     let mut out = format!("{file}: ok: {agents}{targets}\n");
     for warning in warnings {
@@ -149,7 +149,7 @@ pub(super) fn content_warnings(
 
 fn to_json(path: &Path, outcome: &Result<ValidFile, Vec<Problem>>) -> String {
     let problems = outcome.as_ref().err().into_iter().flatten();
-    let warnings = outcome.as_ref().map_or(Vec::new(), |valid| valid.warnings.clone());
+    let warnings = outcome.as_ref().map_or_default(|valid| valid.warnings.clone());
     json::document(|o| {
         o.field("valid", &outcome.is_ok())
             .str("file", &path.to_string_lossy())

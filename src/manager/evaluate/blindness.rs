@@ -33,7 +33,7 @@ const SETTLE_TIME: Duration = Duration::from_secs(5);
 /// once, with their real cause.
 const RESULT_GRACE: Duration = Duration::from_secs(50);
 /// How long to wait for a target's first result after the target was added or the manager started.
-const START_GRACE: Duration = Duration::from_secs(60);
+const START_GRACE: Duration = Duration::from_mins(1);
 
 words! {
     /// The reason why an agent can't tell whether a target is up or down.

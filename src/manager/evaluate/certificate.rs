@@ -9,7 +9,7 @@ use crate::base::time_zone::Zone;
 use crate::base::units::pluralize;
 use crate::model::{Certificate, Flaw, Wall};
 
-const DAY: Duration = Duration::from_secs(86_400);
+const DAY: Duration = Duration::from_hours(24);
 /// How many days before a certificate expires to send each reminder after the first warning.
 const REMINDER_DAYS: [u32; 4] = [7, 3, 1, 0];
 
@@ -122,7 +122,7 @@ mod tests {
             (24, Some(14), 336),
             (24, Some(0), 0),
         ] {
-            let hour = Duration::from_secs(3600);
+            let hour = Duration::from_hours(1);
             let until = Wall(1_800_000_000_000);
             let certificate =
                 Certificate { from: Some(until.before(hour * life_hours)), ..good(until) };

@@ -37,7 +37,7 @@ impl ClockStep {
 }
 
 /// A clock that has run this long without a correction is taken to have been right.
-pub const TRUSTED_AFTER: Duration = Duration::from_secs(86_400);
+pub const TRUSTED_AFTER: Duration = Duration::from_hours(24);
 
 /// How long the running manager's clock had gone uncorrected before a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

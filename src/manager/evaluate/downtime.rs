@@ -8,14 +8,14 @@ use crate::model::Wall;
 use crate::model::maintenance::Span;
 
 /// Separate outages are one if they add up to this much downtime within [`WINDOW`].
-pub const OUTAGE_MIN: Duration = Duration::from_secs(180);
-pub const WINDOW: Duration = Duration::from_secs(600);
+pub const OUTAGE_MIN: Duration = Duration::from_mins(3);
+pub const WINDOW: Duration = Duration::from_mins(10);
 
 /// How long anything may take to return after the dependency, site or line that it needs. A router has to
 /// boot, a camera to start, and a tunnel to reconnect.
-pub const STARTS_WITHIN: Duration = Duration::from_secs(120);
+pub const STARTS_WITHIN: Duration = Duration::from_mins(2);
 /// How long a verdict waits at most for the next result of a target with a long interval.
-pub const NEXT_RESULT_MAX: Duration = Duration::from_secs(360);
+pub const NEXT_RESULT_MAX: Duration = Duration::from_mins(6);
 
 /// The earlier outages that count towards a later one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -118,7 +118,7 @@ mod tests {
             (&[(200, u64::MAX, false)], u64::MAX),
         ] {
             let spans = cuts.iter().map(|&(from, until, is_power)| (span(from, until), is_power));
-            let found = grace_end(Wall(100_000), spans, Duration::from_secs(120));
+            let found = grace_end(Wall(100_000), spans, Duration::from_mins(2));
             assert_eq!(found, Wall(end.saturating_mul(1000)), "{cuts:?}");
         }
     }

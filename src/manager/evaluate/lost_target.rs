@@ -16,7 +16,7 @@ use crate::model::stats::Spans;
 use crate::model::{DownWhen, Name, Wall};
 
 /// How long a loss must last to be an incident by itself.
-pub const SITE_LOSS_MIN: Duration = Duration::from_secs(120);
+pub const SITE_LOSS_MIN: Duration = Duration::from_mins(2);
 
 /// Returns whether `agent` stands for a site, and is more than a point of view. It does if it is among
 /// the `grouped` agents, or is the manager's own beside them.

@@ -252,7 +252,7 @@ mod tests {
     use crate::manager::evaluate::timeline::tests::{text, timeline};
     use crate::model::DownWhen;
 
-    const MINUTE: Duration = Duration::from_secs(60);
+    const MINUTE: Duration = Duration::from_mins(1);
 
     /// A target is probed every minute, which is one letter in these tests.
     fn rules() -> Versioned<Rules> {

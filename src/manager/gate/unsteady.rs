@@ -176,7 +176,7 @@ impl Steadiness {
     /// Converts the state of a site that 0.8.0 has saved.
     pub fn upgrade(&mut self) {
         /// The period `unsteady` began a blink after the first outage, and ended this long after the last.
-        const UNSTEADY_FOR: Duration = Duration::from_secs(12 * 3600);
+        const UNSTEADY_FOR: Duration = Duration::from_hours(12);
         let Some(unsteady) = self.unsteady.take() else { return };
         for until in [unsteady.from.before(delays::BLINK), unsteady.until.before(UNSTEADY_FOR)] {
             self.count(Span { from: until.before(delays::BLINK), until });

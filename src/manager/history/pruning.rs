@@ -8,7 +8,7 @@ use crate::manager::runtime::Core;
 
 /// How long to keep a catalogue entry even if it looks unused, because agents may still hold
 /// results that refer to it.
-const KEPT_FOR: Duration = Duration::from_secs(400 * 86_400);
+const KEPT_FOR: Duration = Duration::from_hours(400 * 24);
 
 /// Drops unused entries from the catalogue of past fleet configurations. On failure, logs the error
 /// and keeps all entries.

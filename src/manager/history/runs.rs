@@ -58,9 +58,8 @@ mod tests {
 
     #[test]
     fn each_run_counts_once_however_long_its_outage_lasts() {
-        let grace = Some(Duration::from_secs(3600));
-        let daily =
-            Timing::Period(Heartbeat { grace, ..Heartbeat::new(Duration::from_secs(86_400)) });
+        let grace = Some(Duration::from_hours(1));
+        let daily = Timing::Period(Heartbeat { grace, ..Heartbeat::new(Duration::from_hours(24)) });
         // The hours of the check-ins, negative if they failed, and the hours of the outages.
         for (check_ins, outages, expected) in [
             (&[1_i64, 25, 49][..], &[][..], "sss"),

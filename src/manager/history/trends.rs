@@ -36,19 +36,19 @@ pub use super::window::Bar;
 
 /// How often new records are added to the trends.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-const PAUSE_MIN: Duration = Duration::from_secs(3600);
+const PAUSE_MIN: Duration = Duration::from_hours(1);
 /// The minimum pause between two saves, as a multiple of the time that the previous one took.
 const PAUSE_FACTOR: u32 = 200;
 /// How often the histories are reloaded, to drop data that is no longer needed. Each load uses a
 /// time window that extends this far into the future, so that it covers new records until the next
 /// reload.
-const RELOAD_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
+const RELOAD_INTERVAL: Duration = Duration::from_hours(30 * 24);
 /// The maximum number of records read from one epoch in one poll.
 const RECORDS_PER_EPOCH: usize = 2_000;
 /// The maximum number of records read from all histories in one poll.
 const RECORDS_PER_POLL: usize = 5 * RECORDS_PER_EPOCH;
 const HOUR_MS: u64 = 3_600_000;
-const DAY: Duration = Duration::from_secs(86_400);
+const DAY: Duration = Duration::from_hours(24);
 /// The windows for which uptime is shown, as a label and a length in days.
 pub const WINDOWS: [(&str, u32); 3] = [("24h", 1), ("7d", 7), ("30d", 30)];
 

@@ -18,7 +18,7 @@ use crate::model::stats::year::{CHART, DailyMedians, begins};
 use crate::sys::threads::lock;
 
 /// How long the year is reused. Pages take its last month's outages from [memory](super::trends).
-const KEPT_FOR: Duration = Duration::from_secs(3600);
+const KEPT_FOR: Duration = Duration::from_hours(1);
 
 pub type Year = HistoryWindow<DailyMedians>;
 

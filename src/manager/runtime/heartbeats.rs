@@ -135,8 +135,9 @@ impl Core {
                 "\nfor a job on another host, run sudo tcpmon-manager up --share, or restart the manager with --http 0.0.0.0:{} --http-token-file FILE",
                 address.port()
             ),
-            None => container::unknown_host_warning()
-                .map_or(String::new(), |warning| format!("\n{warning}")),
+            None => {
+                container::unknown_host_warning().map_or_default(|warning| format!("\n{warning}"))
+            }
         };
         format!("{name}: end the job with {CURL} {url}/$?{alternative}")
     }
@@ -157,7 +158,7 @@ impl Core {
 
     /// Like [`Core::describe_manager_url`], for a job that checks in with `agent`.
     fn describe_agent_url(&self, name: &Name, path: &str, agent: &Name) -> String {
-        let state = self.link_named(agent).map(|link| link.shown()).unwrap_or_default();
+        let state = self.link_named(agent).map_or_default(|link| link.shown());
         match state.http.map(listen::advertised_address) {
             Some(address) => format!("{name}: end the job with {CURL} http://{address}{path}/$?"),
             None if state.connected => format!(

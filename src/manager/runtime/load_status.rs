@@ -8,7 +8,7 @@ use crate::model::alert::{Condition, TimedCondition};
 
 /// How long the file must stay rejected to cause an alert. Somebody who is editing it by hand has
 /// usually corrected a typo by then.
-const ALERT_AFTER: Duration = Duration::from_secs(300);
+const ALERT_AFTER: Duration = Duration::from_mins(5);
 
 /// The outcome of the attempts to load the fleet file.
 #[derive(Debug, Clone, Default)]

@@ -90,7 +90,7 @@ fn clock_jumps_are_reported_and_cause_no_early_alerts() {
     let (_time, _disk) = (time::start(1), disk::start());
     time::set_wall_at_zero(T0);
     let mut played = Played::start(0);
-    played.silence(Duration::from_secs(3600));
+    played.silence(Duration::from_hours(1));
     played.run(10, 0);
     played.run(80, 960 * HOUR);
     played.run(100, 0);
@@ -183,7 +183,7 @@ fn a_manager_started_in_1970_uses_its_last_saved_time() {
     let (_time, _disk) = (time::start(1), disk::start());
     time::set_wall_at_zero(T0);
     let mut played = Played::start(0);
-    played.silence(Duration::from_secs(3600));
+    played.silence(Duration::from_hours(1));
     played.run(10, 0);
     drop(played);
     time::set_wall_at_zero(0);
@@ -216,7 +216,7 @@ fn a_repeated_failure_is_reported_once() {
     std::fs::create_dir(data.path().join("events.json")).unwrap();
     core.board().log_event("something".to_string(), Wall(1));
     for (minute, count) in [(0, 2), (1, 0), (4, 0), (8, 0), (14, 1)] {
-        time::set_mono(Mono(0).after(Duration::from_secs(60 * minute)));
+        time::set_mono(Mono(0).after(Duration::from_mins(minute)));
         core.run_housekeeping(1);
         assert_eq!(core.take_notices().len(), count, "minute {minute}");
     }
@@ -311,7 +311,7 @@ impl Paging {
 
     fn silence(&self) {
         let targets = vec!["db".parse().unwrap()];
-        let until = self.core.now().after(Duration::from_secs(86_400));
+        let until = self.core.now().after(Duration::from_hours(24));
         let note = String::new();
         let request = SilenceRequest::Silence(NewSilence {
             targets,

@@ -41,7 +41,7 @@ pub use options::{FLUSH_DEFAULT, HISTORY_LIMIT_MIN, ManagerOptions, REMOTE_FLUSH
 
 /// How long a failure is remembered after it last occurred. If it recurs within this time, it is
 /// not logged again.
-const FAILING_FOR: Duration = Duration::from_secs(300);
+const FAILING_FOR: Duration = Duration::from_mins(5);
 /// How long storage must go without an error before it is considered healthy again. This is much
 /// longer than the retry interval for failed writes.
 const STORAGE_RECOVERY_DELAY: Duration = Duration::from_secs(30);
@@ -464,7 +464,7 @@ mod tests {
         let file = dir.path().join("silences.json");
         std::fs::create_dir(&file).unwrap();
         let targets = vec!["db".parse().unwrap()];
-        let until = core.now().after(std::time::Duration::from_secs(60));
+        let until = core.now().after(std::time::Duration::from_mins(1));
         let ask = SilenceRequest::Silence(NewSilence {
             targets,
             from: None,

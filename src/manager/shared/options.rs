@@ -13,7 +13,7 @@ pub const HISTORY_LIMIT_MIN: u64 = 1024 * 1024;
 /// The default of [`ManagerOptions::flush`].
 pub const FLUSH_DEFAULT: Duration = Duration::from_secs(15);
 /// The default of [`ManagerOptions::remote_flush`].
-pub const REMOTE_FLUSH_DEFAULT: Duration = Duration::from_secs(60);
+pub const REMOTE_FLUSH_DEFAULT: Duration = Duration::from_mins(1);
 
 #[derive(Debug, Clone)]
 pub struct ManagerOptions {

@@ -41,7 +41,7 @@ pub const EXCLUDED_MAX: usize = 10_000;
 /// The shortest allowed silence.
 const DURATION_MIN: Duration = Duration::from_secs(1);
 /// The longest allowed silence.
-pub const DURATION_MAX: Duration = Duration::from_secs(30 * 86_400);
+pub const DURATION_MAX: Duration = Duration::from_hours(30 * 24);
 /// The maximum length of a silence's note, in bytes.
 const NOTE_LEN_MAX: usize = 200;
 /// The maximum number of patterns listed in a message.
@@ -238,7 +238,7 @@ impl Silences {
     /// Loads the silences from the data directory. A missing file means that there are none. A
     /// corrupt file is moved aside, so that a new one can be written.
     pub fn load(data: &Path) -> Result<Silences> {
-        Ok(file(data).load()?.map(SavedSilences::into_silences).unwrap_or_default())
+        Ok(file(data).load()?.map_or_default(SavedSilences::into_silences))
     }
 
     /// Reads the silences without changing anything. An unusable file is logged and ignored.

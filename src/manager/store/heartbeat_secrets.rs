@@ -72,7 +72,7 @@ impl HeartbeatSecrets {
         let inherited = match (&self.file, path) {
             (Some(previous), Some(path)) if !is_same_file(previous.as_ref(), path) => {
                 let position = dormant.iter().position(|it| is_same_file(it.file.as_ref(), path));
-                let own = position.map(|at| dormant.remove(at).secrets).unwrap_or_default();
+                let own = position.map_or_default(|at| dormant.remove(at).secrets);
                 if !self.secrets.is_empty() {
                     let secrets = self.secrets.clone();
                     dormant.insert(0, DormantSecrets { file: previous.clone(), secrets });

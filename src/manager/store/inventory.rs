@@ -16,9 +16,9 @@ use crate::sys::journal::{
 };
 
 /// A longer time between two records is taken for the step of a wrong clock.
-const PAUSE_MAX: Duration = Duration::from_secs(366 * 86_400);
+const PAUSE_MAX: Duration = Duration::from_hours(366 * 24);
 /// How much time the records on either side of such a step are assumed to cover.
-const AROUND_STEP: Duration = Duration::from_secs(86_400);
+const AROUND_STEP: Duration = Duration::from_hours(24);
 
 /// What is left of some records, in ascending order of detail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -22,7 +22,7 @@ use crate::sys::clock;
 use crate::sys::files::{self, KeyFile, KeyHolder, StateFile};
 
 /// How long an invitation remains valid.
-pub const VALID_FOR: Duration = Duration::from_secs(86_400);
+pub const VALID_FOR: Duration = Duration::from_hours(24);
 
 /// Maximum size of an agent's list of revoked keys, which is enough for 3,000 keys.
 const REVOKED_BYTES_MAX: usize = 64 * 1024;
@@ -220,7 +220,7 @@ mod tests {
         let first = invite(data, &attic, false).unwrap().id();
         let second = invite(data, &attic, false).unwrap().id();
         assert!(key(now, first).is_none());
-        assert!(key(now.after(VALID_FOR + Duration::from_secs(60)), second).is_none());
+        assert!(key(now.after(VALID_FOR + Duration::from_mins(1)), second).is_none());
         assert!(key(now.after(VALID_FOR / 2), second).is_some());
         assert!(find(data, &"cellar".parse().unwrap(), second, now).is_none());
         let before = files::read_keys(&key_file(data, &attic)).unwrap()[0].id();

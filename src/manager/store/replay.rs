@@ -33,7 +33,7 @@ const BATCHES_AHEAD: usize = 4;
 /// The safety margin for selecting segment files by time. A segment can contain timestamps that are
 /// later than the start of the next segment, because probes take time and small clock offsets are
 /// not corrected.
-const SLACK: Duration = Duration::from_secs(600);
+const SLACK: Duration = Duration::from_mins(10);
 
 /// Calls `each` once for every record of the history in `dir`, in order.
 ///

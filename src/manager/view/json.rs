@@ -100,7 +100,7 @@ fn write_line(o: &mut Object<'_>, line: &CurrentLine) {
         .or_null("backup", line.is_backup)
         .or_null("usual_us", line.usual_us)
         .or_null("gateway_p50_us", gateway.map(|gateway| gateway.p50_us))
-        .f64("gateway_loss", gateway.map(GatewayQuality::loss).unwrap_or_default().fraction())
+        .f64("gateway_loss", gateway.map_or_default(GatewayQuality::loss).fraction())
         .or_null("lookup_us", line.quality.lookup_us());
     o.objects("symptoms", line.symptoms.values(), |o, period| {
         period.condition.write_members(o);

@@ -42,7 +42,7 @@ pub fn describe_quality(quality: &QualitySummary) -> Option<String> {
         parts.extend(latency.jitter_us.map(|us| format!("jitter {}", format_latency(us))));
     }
     parts.extend(describe_loss(quality).map(|loss| format!("packet loss {loss}")));
-    let origin = blame_lan(quality).map(|verdict| format!("; {verdict}")).unwrap_or_default();
+    let origin = blame_lan(quality).map_or_default(|verdict| format!("; {verdict}"));
     if parts.is_empty() { None } else { Some(parts.join(", ") + &origin) }
 }
 
@@ -69,7 +69,7 @@ pub fn blame_lan(quality: &QualitySummary) -> Option<&'static str> {
 /// Describes the way to the router.
 fn describe_gateway(quality: &QualitySummary) -> Option<String> {
     let gateway = quality.gateway()?;
-    let verdict = blame_lan(quality).map(|verdict| format!(", so {verdict}")).unwrap_or_default();
+    let verdict = blame_lan(quality).map_or_default(|verdict| format!(", so {verdict}"));
     Some(format!(
         "latency {}, packet loss {}{verdict}",
         format_latency(gateway.p50_us),

@@ -160,7 +160,7 @@ impl<'s> LocationMatrix<'s> {
                 class: class(target),
                 since: since(target),
                 cells: Vec::new(),
-                fault: diagnose(target, &probers).map(|it| it.to_string()).unwrap_or_default(),
+                fault: diagnose(target, &probers).map_or_default(|it| it.to_string()),
             });
         }
         let locations = agents.iter().map(|agent| agent.name.to_string()).collect();

@@ -56,7 +56,7 @@ pub(super) fn visible_failure(rows: &[&LiveRow], audience: &Selection) -> Option
 
 /// Appends the cause of the failures in `rows` to `news`.
 fn with_failure(news: &str, rows: &[&LiveRow], audience: &Selection) -> String {
-    with_cause(news, &visible_failure(rows, audience).map(|it| it.text).unwrap_or_default())
+    with_cause(news, &visible_failure(rows, audience).map_or_default(|it| it.text))
 }
 
 /// Returns the certificate of `target`. It names the server after a redirect only if that is where

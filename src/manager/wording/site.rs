@@ -259,7 +259,7 @@ impl SiteText<'_> {
         addresses.extend(line.provider.map(|ip| format!("provider's router {ip}")));
         let condition = self.condition();
         details.extend(condition.and_then(LineCondition::describe_origin));
-        let place = condition.map(|condition| condition.place).unwrap_or_default();
+        let place = condition.map_or_default(|condition| condition.place);
         if place == LossPlace::ManagerPath {
             details.extend(self.describe_shared_symptom());
         } else if place == LossPlace::Line && !addresses.is_empty() {

@@ -63,14 +63,12 @@ impl SiteText<'_> {
     /// Returns a suffix with the length of the problem that has ended, as in ` after 2 min`.
     fn lasted(&self, preposition: &str) -> String {
         let length = self.change.lasted().filter(|length| !length.is_zero());
-        length.map(|it| format!(" {preposition} {}", self.names.length(it))).unwrap_or_default()
+        length.map_or_default(|it| format!(" {preposition} {}", self.names.length(it)))
     }
 
     /// Returns the same suffix for the period that a recovery sums up.
     fn after_episode(&self) -> String {
-        self.summed_length()
-            .map(|it| format!(" after {}", self.names.length(it)))
-            .unwrap_or_default()
+        self.summed_length().map_or_default(|it| format!(" after {}", self.names.length(it)))
     }
 
     /// Names a part of the site's path, as in `LAN at Home`.
@@ -224,7 +222,7 @@ impl SiteText<'_> {
     }
 
     fn quality_clauses(&self) -> Vec<String> {
-        let part = self.path_part(self.condition().map(|it| it.place).unwrap_or_default());
+        let part = self.path_part(self.condition().map_or_default(|it| it.place));
         if self.change.is_past() {
             return vec![format!("{part} was poor{}", self.lasted("for"))];
         }

@@ -89,7 +89,7 @@ impl SiteText<'_> {
     fn describe_line(&self) -> String {
         let (site, change) = (self.site(), self.change);
         let length = self.summed_length().map(format_incident_length);
-        let suffix = length.map_or(String::new(), |length| format!(" after {length}"));
+        let suffix = length.map_or_default(|length| format!(" after {length}"));
         let part = self.degraded_part();
         match (&change.subject, change.is.is_fine()) {
             (Subject::Backup(_), false) => format!("{site} is on its backup line"),
@@ -120,7 +120,7 @@ impl SiteText<'_> {
 
     /// Names the part of the site's path that is or was degraded.
     fn degraded_part(&self) -> String {
-        self.condition().map(|condition| condition.place).unwrap_or_default().describe(self.site())
+        self.condition().map_or_default(|condition| condition.place).describe(self.site())
     }
 
     /// Describes a site that keeps going down. If this takes the place of a recovery, it begins with that.

@@ -98,7 +98,7 @@ impl FromStr for SmtpUrl {
         if !is_implicit_tls && !scheme.eq_ignore_ascii_case("smtp") {
             return Err(expected.to_string());
         }
-        let mut authority = authority.strip_suffix('/').unwrap_or(authority).to_string();
+        let mut authority = authority.trim_suffix('/').to_string();
         if authority.ends_with(']') || !authority.contains(':') {
             authority += &format!(":{}", default_port(is_implicit_tls));
         }
@@ -114,7 +114,7 @@ impl fmt::Display for SmtpUrl {
         let scheme = if self.is_implicit_tls { "smtps" } else { "smtp" };
         let address = self.address.to_string();
         let default_suffix = format!(":{}", default_port(self.is_implicit_tls));
-        write!(f, "{scheme}://{}", address.strip_suffix(&default_suffix).unwrap_or(&address))
+        write!(f, "{scheme}://{}", address.trim_suffix(&default_suffix))
     }
 }
 

@@ -45,7 +45,7 @@ pub const OTHER_AGENTS: &str = "others";
 /// The name in a [`Subject::Coverage`] for targets that no agent probes.
 pub const NO_AGENT: &str = "none";
 
-const ALERTMANAGER_REPEAT: Duration = Duration::from_secs(300);
+const ALERTMANAGER_REPEAT: Duration = Duration::from_mins(5);
 const PAGERDUTY_EVENTS_MAX: usize = 20;
 
 words! {

@@ -13,11 +13,11 @@ pub fn find_field<'a>(value: Value<'a>, path: &str) -> Option<Value<'a>> {
     let mut ends = path.rmatch_indices(['.', '[']).map(|(end, _)| end);
     let (parent, end) = ends.find_map(|end| Some((child(value, &path[..end])?, end)))?;
     let rest = &path[end..];
-    find_field(parent, rest.strip_prefix('.').unwrap_or(rest))
+    find_field(parent, rest.trim_prefix('.'))
 }
 
 fn child<'a>(value: Value<'a>, key: &str) -> Option<Value<'a>> {
-    let in_brackets = key.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    let in_brackets = key.strip_circumfix('[', ']');
     let wanted: Option<usize> = in_brackets.unwrap_or(key).parse().ok();
     if value.kind() != Kind::Array {
         return value.get(key).or_else(|| value.get(in_brackets.filter(|_| wanted.is_some())?));

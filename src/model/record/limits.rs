@@ -18,7 +18,7 @@ pub const SKIPPED_MAX: u64 = u32::MAX as u64;
 /// Maximum number of targets in one summary, which keeps the line well below the length limit.
 pub const SUMMARY_TARGETS_MAX: usize = 100;
 /// Maximum time between the first and the last result of a target in one summary.
-pub const SUMMARY_SPAN_MAX: Duration = Duration::from_secs(1800);
+pub const SUMMARY_SPAN_MAX: Duration = Duration::from_mins(30);
 /// Maximum number of results in one summary record. Readers expand every summarised result, so the
 /// limit bounds their work per record. Further results go into another summary.
 pub const SUMMARY_RESULTS_MAX: u64 = 2_000;

@@ -334,9 +334,9 @@ pub fn add_checksum(out: &mut String, start: usize) {
 
 /// Verifies a line's checksum without parsing the line.
 pub(crate) fn verify(line: &[u8]) -> Result<(), Damage> {
-    let line = line.strip_suffix(b"\n").unwrap_or(line);
+    let line = line.trim_suffix(b"\n");
     let (body, end) = line.split_at(line.len().saturating_sub(CHECKSUM_LEN));
-    let sum = end.strip_prefix(b"\"c\":\"").and_then(|rest| rest.strip_suffix(b"\"}"));
+    let sum = end.strip_circumfix(b"\"c\":\"", b"\"}");
     match sum {
         None => Err(Damage("missing checksum".into())),
         Some(sum) if *sum != hex_digits(crc32(body)) => Err(Damage("checksum mismatch".into())),

@@ -409,7 +409,7 @@ fn the_first_server_on_the_way_is_looked_up_ahead_of_need() {
             Ok(Vec::new())
         });
         prefetch_server(&resolver, &rule(&receiver(keys)), dir.path(), None);
-        assert_eq!(lookups.recv_timeout(Duration::from_secs(60)).unwrap(), expected);
+        assert_eq!(lookups.recv_timeout(Duration::from_mins(1)).unwrap(), expected);
     }
 }
 
@@ -420,7 +420,7 @@ fn an_address_from_before_a_restart_serves_only_the_same_server() {
         prefetch_server(resolver, &rule, Path::new("."), known)
     };
     let resolve = |resolver: &Resolver, host: &str| {
-        let deadline = crate::sys::clock::mono().after(Duration::from_secs(60));
+        let deadline = crate::sys::clock::mono().after(Duration::from_mins(1));
         resolver.resolve(&format!("{host}:443").parse().unwrap(), deadline).ok()
     };
     let working = Resolver::with(|_| Ok(vec![[127, 0, 0, 7].into()]));

@@ -40,17 +40,17 @@ const KEY_MANAGER_LEN_MAX: usize = 100;
 /// How far in the future a firing alert's `endsAt` is set. Reminders renew the alert long before
 /// then. Without an `endsAt`, Alertmanager would resolve the alert after a short timeout (see its
 /// "Alerts API").
-const FIRING_FOR: Duration = Duration::from_secs(3_600);
+const FIRING_FOR: Duration = Duration::from_hours(1);
 /// How long Alertmanager keeps an agent's "manager disconnected" alert firing. The period is long
 /// because agents send no reminders to renew the alert.
-const MANAGER_OFFLINE_FIRING_FOR: Duration = Duration::from_secs(30 * 86_400);
+const MANAGER_OFFLINE_FIRING_FOR: Duration = Duration::from_hours(30 * 24);
 /// How far in the past a resolved alert's `endsAt` is set, to allow for clock skew. Alertmanager
 /// does not resolve an alert whose `endsAt` is in the future by its own clock.
 const CLOCK_SKEW_MARGIN: Duration = Duration::from_secs(30);
 /// How long Alertmanager keeps watchdog (`alive`) and test alerts firing. This is twice the
 /// interval at which a watchdog alert is resent, so the alert expires if two resends in a row fail
 /// to arrive.
-const ALIVE_FIRING_FOR: Duration = Duration::from_secs(600);
+const ALIVE_FIRING_FOR: Duration = Duration::from_mins(10);
 
 /// The message format of a chat service.
 struct ChatFormat {
@@ -353,7 +353,7 @@ fn pagerduty(message: &Notification, event: &AlertEvent, labels: &Labels) -> Str
         // Use a unique key, so that every test notification opens a new incident.
         format!("{manager}/test/{}", message.id)
     } else {
-        let serial = labels.serial.map(|serial| format!("/{serial}")).unwrap_or_default();
+        let serial = labels.serial.map_or_default(|serial| format!("/{serial}"));
         let suffix = if labels.escalated { "/escalated" } else { "" };
         format!("{manager}/{}/{}{serial}{suffix}", event.subject.key(), labels.name)
     };

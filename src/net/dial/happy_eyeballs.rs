@@ -225,7 +225,7 @@ mod tests {
     use super::*;
 
     /// A timeout that does not pass during a test.
-    const LONG: Duration = Duration::from_secs(60);
+    const LONG: Duration = Duration::from_mins(1);
 
     static LOST: (Mutex<Vec<SocketAddr>>, Condvar) = (Mutex::new(Vec::new()), Condvar::new());
     /// Host 3 does not answer while this is locked.

@@ -19,7 +19,7 @@ fn denying(networks: &[&str]) -> AddressFilter {
 }
 
 fn soon() -> Mono {
-    clock::mono().after(Duration::from_secs(60))
+    clock::mono().after(Duration::from_mins(1))
 }
 
 #[cfg(all(target_os = "linux", not(any(target_arch = "mips", target_arch = "mips64"))))]

@@ -74,7 +74,7 @@ impl Query {
         let mut bytes = [id, FLAG_RECURSION_DESIRED, 1, 0, 0, 0].map(u16::to_be_bytes).concat();
 
         // Encode each label of the name. The root name `.` has none.
-        for label in name.strip_suffix('.').unwrap_or(name).split('.').filter(|_| name != ".") {
+        for label in name.trim_suffix('.').split('.').filter(|_| name != ".") {
             if label.is_empty() || label.len() > LABEL_BYTES_MAX {
                 return None;
             }

@@ -41,7 +41,7 @@ pub fn lookup(name: &str, last_addrs: &[IpAddr]) -> io::Result<Vec<IpAddr>> {
     let Some(query) = Query::multicast(clock::random() as u16, name) else {
         return Ok(Vec::new());
     };
-    let position = HostNetwork::read().map(|network| network.position()).unwrap_or_default();
+    let position = HostNetwork::read().map_or_default(|network| network.position());
     let mut lans = position.lans;
     lans.compact_sort_by_key(|lan| position.guests.contains(lan));
 

@@ -118,7 +118,7 @@ impl<'a> Reader<'a> {
             let [len] = self.array()?;
             text.extend(self.bytes(len.into())?);
         }
-        Some(String::from_utf8_lossy(&text).into_owned())
+        Some(String::from_utf8_lossy_owned(text))
     }
 
     /// Reads a name that may be compressed (RFC 1035, section 4.1.4). The root is `.`.

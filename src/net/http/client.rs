@@ -24,10 +24,10 @@ const QUOTE_BYTES_MAX: usize = 200;
 /// The host that serves the output of Google Apps Script.
 const APPS_SCRIPT_OUTPUT: &str = "script.googleusercontent.com";
 /// Maximum retry delay that a server can request.
-const PAUSE_MAX: Duration = Duration::from_secs(3600);
+const PAUSE_MAX: Duration = Duration::from_hours(1);
 
 /// The delay before the next attempt after a failure of kind [`Retry::Hourly`].
-pub const HOURLY: Duration = Duration::from_secs(3600);
+pub const HOURLY: Duration = Duration::from_hours(1);
 /// The hint that is appended to the error message for HTTP status 407 (Proxy Authentication
 /// Required).
 pub(super) const PROXY_LOGIN_HINT: &str = "; check the user:password@ in \"proxy\"";

@@ -112,7 +112,7 @@ mod tests {
     use crate::net::http::{PermanentStatuses, Retry};
     use crate::net::resolve::Resolver;
 
-    const TIMEOUT: Duration = Duration::from_secs(60);
+    const TIMEOUT: Duration = Duration::from_mins(1);
     const LOGIN: &str = "Proxy-Authorization: Basic bWU6YS9i";
 
     /// Starts a proxy. Its thread returns the lines of the request's head.

@@ -36,7 +36,7 @@ const STREAMS_MAX: usize = 192;
 /// Maximum number of jobs that stream their output into a check-in, in total and per heartbeat.
 const UPLOADS_MAX: usize = 128;
 const UPLOADS_PER_SECRET_MAX: usize = 16;
-const UPLOAD_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
+const UPLOAD_TIMEOUT: Duration = Duration::from_hours(24);
 /// Maximum number of internal errors logged per minute.
 const FAILURE_LINES_MAX: usize = 5;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

@@ -196,7 +196,7 @@ pub(super) fn parse_windows(output: &Output, destination: IpAddr) -> Result<Echo
 /// `%eth0`, a non-breaking space (French Windows) or a grammatical suffix (Korean Windows).
 fn parse_address(word: &str) -> Option<IpAddr> {
     let word = word.split(|c: char| !c.is_ascii_hexdigit() && c != '.' && c != ':').next()?;
-    let without_colon = word.strip_suffix(':').unwrap_or(word);
+    let without_colon = word.trim_suffix(':');
     without_colon.parse().or_else(|_| word.parse()).ok()
 }
 

@@ -13,7 +13,7 @@ use crate::sys::threads::lock;
 
 /// How long a program that works is used before `ping` is examined again, which notices a newly
 /// installed one.
-const RECHECK_INTERVAL: Duration = Duration::from_secs(600);
+const RECHECK_INTERVAL: Duration = Duration::from_mins(10);
 /// The UDP ports that firewalls expect from `traceroute`.
 const PORT_MIN: u32 = 33_434;
 const PORT_COUNT: u32 = 100;

@@ -32,7 +32,7 @@ pub(super) struct ThisHost;
 impl Kernel for ThisHost {
     fn read(&self, path: &str) -> Option<String> {
         let bytes = files::read_bounded(Path::new(path), TABLE_BYTES_MAX).ok()?;
-        Some(String::from_utf8_lossy(&bytes).into_owned())
+        Some(String::from_utf8_lossy_owned(bytes))
     }
 
     fn list(&self, dir: &str) -> Vec<String> {

@@ -22,7 +22,7 @@ use crate::sys::clock;
 use crate::sys::threads::lock;
 
 /// How long [`is_nearby`] relies on the routes that it has read.
-const ROUTES_VALID_FOR: Duration = Duration::from_secs(60);
+const ROUTES_VALID_FOR: Duration = Duration::from_mins(1);
 
 /// Returns whether a connection from `local` to `peer` is known to stay on this host or in its LAN.
 ///
@@ -36,7 +36,7 @@ pub fn is_nearby(local: IpAddr, peer: IpAddr) -> bool {
     let now = clock::mono();
     if *expires_at <= now {
         *expires_at = now.after(ROUTES_VALID_FOR);
-        *lans = HostNetwork::read().map(|host| host.position().lans).unwrap_or_default();
+        *lans = HostNetwork::read().map_or_default(|host| host.position().lans);
     }
     share_a_lan(lans, local, peer)
 }

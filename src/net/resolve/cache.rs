@@ -25,7 +25,7 @@ pub const FRESH_FOR: Duration = Duration::from_secs(20);
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// Maximum age at which cached addresses are used immediately, with any refresh done in the
 /// background. If they are older, the caller waits for a new lookup.
-const RECENT_FOR: Duration = Duration::from_secs(300);
+const RECENT_FOR: Duration = Duration::from_mins(5);
 /// How long lookups must keep failing before cached addresses are considered stale. The first
 /// failure can come up to [`FRESH_FOR`] after the name server goes down, so the total delay is
 /// about half a minute.
@@ -39,11 +39,11 @@ const SLOW_AFTER: Duration = Duration::from_secs(1);
 const REJECTED_FOR: Duration = Duration::from_secs(5);
 /// How long a name must fail while the resolver works before it is broken. This outlasts the
 /// failures that a resolver has cached during an outage of its own.
-pub const BROKEN_AFTER: Duration = Duration::from_secs(60);
+pub const BROKEN_AFTER: Duration = Duration::from_mins(1);
 /// How long an answer for another name shows that the resolver works. One is due every ten seconds.
 const CONTROL_VALID_FOR: Duration = Duration::from_secs(12);
 /// How long to wait for the verdict on a name, which needs a lookup to end.
-const SUSPECT_FOR: Duration = Duration::from_secs(180);
+const SUSPECT_FOR: Duration = Duration::from_mins(3);
 /// The maximum number of addresses cached for a name. It also limits the list of preferred
 /// addresses, which are tried first because they have accepted connections before.
 const ADDRS_MAX: usize = 32;
@@ -382,7 +382,7 @@ pub(super) fn is_negative_answer(error: &io::Error) -> bool {
 /// answered.
 fn interpret_error(error: &io::Error) -> Result<&'static str, String> {
     let message = error.to_string();
-    let text = message.strip_prefix(STD_PREFIX).unwrap_or(&message);
+    let text = message.trim_prefix(STD_PREFIX);
     let by_code = NEGATIVE_CODES.iter().find(|(code, _)| error.raw_os_error() == Some(*code));
     let by_text = NEGATIVE_TEXTS.iter().find(|(known, _)| text.eq_ignore_ascii_case(known));
     let negative = by_code.map(|(_, answer)| *answer).or(by_text.map(|(_, answer)| *answer));

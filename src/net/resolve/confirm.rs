@@ -90,7 +90,7 @@ pub(super) fn read_config(path: &str) -> io::Result<String> {
         return Ok(String::new());
     }
     let bytes = files::read_prefix(path, CONFIG_BYTES_MAX).map_err(io::Error::other)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(String::from_utf8_lossy_owned(bytes))
 }
 
 /// Returns the modules with which this `nsswitch.conf` looks up hosts.

@@ -67,7 +67,7 @@ fn restart_when_needed(counter: &StateFile) -> Result<()> {
 
 fn delay_after(restarts: u64) -> Duration {
     let index = restarts.min(DELAYS_MINUTES.len() as u64 - 1);
-    Duration::from_secs(60 * DELAYS_MINUTES[index as usize])
+    Duration::from_mins(DELAYS_MINUTES[index as usize])
 }
 
 fn lacks_name_server() -> bool {

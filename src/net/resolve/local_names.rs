@@ -28,7 +28,7 @@ use crate::sys::threads::lock;
 
 /// How long a device's answer stands if it gives no other, because one that saves power misses many
 /// multicast packets. This is half of the usual lifetime of such a record (RFC 6762, section 10).
-const ANSWER_LIFETIME: Duration = Duration::from_secs(60);
+const ANSWER_LIFETIME: Duration = Duration::from_mins(1);
 
 type LookupResult = io::Result<Vec<IpAddr>>;
 
@@ -193,7 +193,7 @@ mod tests {
             let mut source = None;
             choose_answer(&mut source, result(system), |_| result(OF_DEVICE), Err, Mono(0))
                 .unwrap();
-            let later = Mono(0).after(Duration::from_secs(3600));
+            let later = Mono(0).after(Duration::from_hours(1));
             let found =
                 choose_answer(&mut source, result(UNKNOWN), |last| Ok(last.to_vec()), Err, later);
             assert_eq!(found.unwrap(), result(OF_DEVICE).unwrap());
@@ -214,7 +214,7 @@ mod tests {
             names.store("printer.local", Source { addrs, is_device, at: Mono(0) });
             names.save();
 
-            let later = Mono(0).after(Duration::from_secs(300));
+            let later = Mono(0).after(Duration::from_mins(5));
             let find = |system, devices: fn(&[IpAddr]) -> LookupResult| {
                 let mut source = lock(&start().sources).get("printer.local").cloned();
                 let found = choose_answer(&mut source, result(system), devices, Err, later);

@@ -126,9 +126,8 @@ fn split_last(text: &[u8], by: u8) -> Option<(&[u8], &[u8])> {
 /// Normalizes an attribute value for comparison, ignoring string type, ASCII case and extra
 /// whitespace.
 fn normalize((kind, value): (u8, &[u8])) -> (u8, Vec<u8>) {
-    let letters = value.as_chunks().0.iter().copied().map(u16::from_be_bytes);
     let text = match kind {
-        WIDE_TEXT => String::from_utf16_lossy(&letters.collect::<Vec<u16>>()),
+        WIDE_TEXT => String::from_utf16be_lossy(value),
         _ if TEXTS.contains(&kind) => String::from_utf8_lossy(value).into_owned(),
         _ => return (kind, value.to_vec()),
     };

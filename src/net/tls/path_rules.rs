@@ -354,7 +354,7 @@ mod tests {
                 ("dns" | "ip" | "mail" | "uri", _) => names.push(general_name(word)),
                 ("cn", name) => subject = common_name(name),
                 ("ca", most) => {
-                    let most = most.parse().map_or(Vec::new(), |most: u8| der(2, &[most]));
+                    let most = most.parse().map_or_default(|most: u8| der(2, &[most]));
                     extensions.push(extension(
                         &[0x55, 29, 19],
                         true,

@@ -131,7 +131,7 @@ impl<'a> X509<'a> {
     pub fn issuer_text(&self) -> String {
         let named = |kind: &[u8]| attributes(self.issuer).find(|attribute| attribute.0 == kind);
         let name = named(ORGANISATION).or_else(|| named(COMMON_NAME));
-        name.map_or(String::new(), |(_, (_, name))| String::from_utf8_lossy(name).into_owned())
+        name.map_or_default(|(_, (_, name))| String::from_utf8_lossy(name).into_owned())
     }
 }
 

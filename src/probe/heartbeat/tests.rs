@@ -11,7 +11,7 @@ use crate::sys::files::zoneinfo::ZoneLoader;
 
 fn heartbeat(secret: &str) -> Heartbeat {
     let secret_hash = Some(SecretHash::of(secret));
-    Heartbeat { secret_hash, ..Heartbeat::new(Duration::from_secs(86_400)) }
+    Heartbeat { secret_hash, ..Heartbeat::new(Duration::from_hours(24)) }
 }
 
 fn target(name: &str, secret: &str) -> Target {

@@ -49,9 +49,9 @@ const LISTENING_SAVED_EVERY: Duration = Duration::from_secs(30);
 const RESTART_GAP_MAX: Duration = Duration::from_secs(90);
 /// If the wall clock is set back further than this, cron repeats its jobs instead of waiting for
 /// the clock to catch up.
-const CRON_CLOCK_RESET: Duration = Duration::from_secs(3 * 3600);
+const CRON_CLOCK_RESET: Duration = Duration::from_hours(3);
 /// How long a host without a real-time clock gets to learn the time after it has booted in the past.
-const CLOCK_SET_WITHIN: Duration = Duration::from_secs(3600);
+const CLOCK_SET_WITHIN: Duration = Duration::from_hours(1);
 
 /// A simultaneous reading of the wall clock and the monotonic clock.
 #[derive(Debug, Clone, Copy)]
@@ -867,7 +867,7 @@ mod tests {
     #[test]
     fn a_missed_start_is_named() {
         let mut process = Process::start_at(cron("0 10 * * *"), START);
-        process.run_for(Duration::from_secs(2 * 86_400));
+        process.run_for(Duration::from_hours(2 * 24));
         let text = process.tracker.poll(true, process.now).unwrap().text;
         assert_eq!(text, "no heartbeat within 1h of the job's start at 2027-01-15 10:00 CET");
     }
@@ -879,7 +879,7 @@ mod tests {
         let status = CheckIn::Status("state=\"fail\"".to_string());
         for call in [CheckIn::Success, CheckIn::Failure(Some(2)), status, CheckIn::Failure(None)] {
             process.tracker.receive(call, process.now);
-            process.run_for(Duration::from_secs(7200));
+            process.run_for(Duration::from_hours(2));
             texts.push(process.tracker.poll(true, process.now).unwrap().text);
         }
         let expected = [

@@ -502,7 +502,7 @@ fn is_same_host(left: &Host, right: &Host) -> bool {
 fn is_same_site(left: &Host, right: &Host) -> bool {
     let left = normalize(left);
     let right = normalize(right);
-    left.strip_prefix("www.").unwrap_or(&left) == right.strip_prefix("www.").unwrap_or(&right)
+    left.trim_prefix("www.") == right.trim_prefix("www.")
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ const SPACING_WHILE_WRONG: u32 = 4;
 const SPACING_AFTER_LIMIT: u32 = 240;
 /// From this interval on, the addresses are tried without spacing after the start or a wrong answer, until each
 /// has had its turn. A warning would otherwise end before its server was found again.
-const LONG_INTERVAL: Duration = Duration::from_secs(60);
+const LONG_INTERVAL: Duration = Duration::from_mins(1);
 
 #[derive(Debug, Default)]
 pub struct OtherServers {

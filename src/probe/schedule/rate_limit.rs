@@ -35,11 +35,11 @@ pub(super) const FAILURES_MIN: u32 = 3;
 /// How long a port must keep failing before probing backs off. This applies only to ports that are
 /// probed more often than a firewall's rate limit would allow. Users choose such a short interval
 /// to measure brief outages precisely, so backing off too soon would defeat its purpose.
-const FAST_BACKOFF_AFTER: Duration = Duration::from_secs(60);
+const FAST_BACKOFF_AFTER: Duration = Duration::from_mins(1);
 /// How long a port is probed at a reduced rate after its rate limit is first detected. This period
 /// doubles each time the limit is detected again.
-const PACED_MIN: Duration = Duration::from_secs(300);
-const PACED_MAX: Duration = Duration::from_secs(86_400);
+const PACED_MIN: Duration = Duration::from_mins(5);
+const PACED_MAX: Duration = Duration::from_hours(24);
 
 /// How a port responded to a probe's attempt to connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

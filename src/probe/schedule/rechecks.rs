@@ -8,7 +8,7 @@ use crate::model::{FailureKind, Mono, ProbeSettings, Sample};
 
 /// How long an outage gets extra probes. A device that stays off for longer may only be asleep, and
 /// should cost a metered line little.
-const OUTAGE_WATCHED_FOR: Duration = Duration::from_secs(2 * 3600);
+const OUTAGE_WATCHED_FOR: Duration = Duration::from_hours(2);
 
 /// What a probe has found, as far as it affects the time of the next one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -145,7 +145,7 @@ mod tests {
 
     #[test]
     fn each_outage_is_watched_for_two_hours() {
-        let found = waits(FIVE_MINUTES, "xxxxx+++xxx", Duration::from_secs(3600));
+        let found = waits(FIVE_MINUTES, "xxxxx+++xxx", Duration::from_hours(1));
         assert_eq!(found, "75 75 30 30 - 30 30 - 75 75 30");
     }
 }

@@ -128,7 +128,7 @@ mod tests {
                 _ => vec![public],
             })
         });
-        let deadline = clock::mono().after(std::time::Duration::from_secs(600));
+        let deadline = clock::mono().after(std::time::Duration::from_mins(10));
         let addrs = resolver.resolve(&target.address, deadline).unwrap();
         Stakes::of(&resolver, &target, target.address.literal().is_none().then_some(&addrs[0]))
     }

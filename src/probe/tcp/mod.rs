@@ -464,7 +464,7 @@ mod tests {
         Target::new(
             "t".parse().unwrap(),
             format!("127.0.0.1:{port}").parse().unwrap(),
-            ProbeSettings::every(Duration::from_secs(60), Duration::from_secs(60)),
+            ProbeSettings::every(Duration::from_mins(1), Duration::from_mins(1)),
         )
     }
 

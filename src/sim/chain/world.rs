@@ -131,7 +131,7 @@ impl Chain {
         for OpenProblem { kind, target, agent, urgency } in open_problems::find(&view, &self.fleet)
         {
             if target.is_some_and(|target| target.as_str() == "sales") {
-                let site = agent.map(|agent| format!("@{agent}")).unwrap_or_default();
+                let site = agent.map_or_default(|agent| format!("@{agent}"));
                 lines.push(match urgency {
                     Some(urgency) => format!("{kind}{site} {urgency}"),
                     None => format!("({kind}{site})"),

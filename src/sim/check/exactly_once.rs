@@ -12,7 +12,7 @@ use crate::sys::clock;
 /// A crash may lose results that are younger than this.
 const CRASH_LOSS_MAX: Duration = Duration::from_secs(1);
 /// All managers must have stored a result within this time.
-const STORED_WITHIN: Duration = Duration::from_secs(60);
+const STORED_WITHIN: Duration = Duration::from_mins(1);
 
 /// Identifies a result among those of one agent.
 pub type Key = (Name, Wall, u64);

@@ -20,7 +20,7 @@ pub(super) fn ask(web: &Arc<Web>, path: &str) -> String {
 
 /// Returns the response to a request for `path` with a bearer token, even if it is an error.
 pub(super) fn ask_with_token(web: &Arc<Web>, path: &str, token: Option<&str>) -> Reply {
-    let header = token.map_or(String::new(), |token| format!("Authorization: Bearer {token}\r\n"));
+    let header = token.map_or_default(|token| format!("Authorization: Bearer {token}\r\n"));
     let request =
         format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nAccept: text/html\r\n{header}\r\n");
     let request = crate::net::http::request::tests::parse(request.as_bytes()).unwrap();

@@ -14,7 +14,7 @@ use crate::model::{Mono, Name, Wall};
 use crate::sim::announced::{check_announced, span_of};
 
 /// Faults that are less than this apart may be announced together, and this long after their end.
-const INCIDENT_GAP: Duration = Duration::from_secs(120);
+const INCIDENT_GAP: Duration = Duration::from_mins(2);
 /// The default, which the receiver uses.
 const GROUP_WAIT: Duration = Duration::from_secs(30);
 
@@ -120,7 +120,7 @@ pub fn is_startup(world: &World, run: &Outcome, target: &Name, span: Span) -> bo
         // The site's outage includes a line that is slow to return.
         let mut outages = run.report.sites[0].outages.iter();
         let outage = outages.rfind(|it| it.is_restart() && it.from < wall(restart.until));
-        let until = outage.map(|it| it.until).unwrap_or_default().max(wall(restart.until));
+        let until = outage.map_or_default(|it| it.until).max(wall(restart.until));
         // The start of a power cut is only known to within a probe interval.
         let began = outage.map(|it| it.from).filter(|at| at.after(EDGE) >= wall(restart.from));
         let from = began.unwrap_or(Wall::LAST).min(wall(restart.from));

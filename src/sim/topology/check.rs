@@ -23,7 +23,7 @@ pub const RECONNECTS_WITHIN: Duration = Duration::from_secs(40);
 /// Hosts that fail within this time of each other may be taken for a blocked line.
 const TOGETHER: Duration = Duration::from_secs(80);
 /// How long a site's network and devices may take to start.
-const STARTS_WITHIN: Duration = Duration::from_secs(120);
+const STARTS_WITHIN: Duration = Duration::from_mins(2);
 /// A fault that began this long before an outage of its site counts on its own.
 const SIGNIFICANT: Duration = Duration::from_secs(30);
 

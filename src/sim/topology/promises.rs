@@ -23,7 +23,7 @@ use crate::sim::announced::{check_announced, span_of};
 use crate::sim::promise::{self, Watched};
 
 /// How long the line may work without a tunnel before that is an outage.
-const GRACE: Duration = Duration::from_secs(120);
+const GRACE: Duration = Duration::from_mins(2);
 /// This many cuts make a line poor or a site unstable, even if it is flawless in between.
 const REPEATED_CUTS: usize = 3;
 

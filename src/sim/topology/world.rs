@@ -19,7 +19,7 @@ use crate::sys::clock::simulated::SeededRng;
 /// reconnect and deliver its backlog.
 pub const END_S: u64 = 720;
 /// A fault of this length must be reported and announced.
-pub const LASTING: Duration = Duration::from_secs(60);
+pub const LASTING: Duration = Duration::from_mins(1);
 /// Faults begin in these seconds. The agent has found its reference points before.
 const FAULTS_BEGIN_S: Range<u64> = 30..360;
 const GATEWAY: [u8; 4] = [192, 168, 77, 1];

@@ -15,12 +15,12 @@ use crate::model::{Mono, Wall};
 /// are routine adjustments.
 const JUMP_MS: u64 = 500;
 /// How long the host's clock must be stable after a jump before the new time is trusted.
-pub const STEP_SETTLE_TIME: Duration = Duration::from_secs(300);
+pub const STEP_SETTLE_TIME: Duration = Duration::from_mins(5);
 /// The start of 2025. If a clock shows an earlier time, it is assumed that the clock was never set.
 pub const NEVER_SET: Wall = Wall(1_735_689_600_000);
 /// At startup, the host's clock is trusted only if it is at most this far behind the last saved
 /// timestamp.
-const BEHIND_MAX: Duration = Duration::from_secs(60);
+const BEHIND_MAX: Duration = Duration::from_mins(1);
 /// The minimum increase in [`Reading::slept_ms`] that counts as the host having been suspended.
 const SLEPT_MS_MIN: u64 = 2_000;
 

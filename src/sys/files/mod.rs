@@ -176,7 +176,7 @@ fn temp_path_for(path: &Path) -> io::Result<PathBuf> {
 /// Returns whether [`temp_path_for`] could have chosen `name` for `path`.
 fn is_temp_name_for(name: &str, path: &Path) -> bool {
     let prefix = format!(".{}.", path.file_name().unwrap_or_default().to_string_lossy());
-    let random = name.strip_prefix(&prefix).and_then(|rest| rest.strip_suffix(".tmp"));
+    let random = name.strip_circumfix(&prefix, ".tmp");
     random.is_some_and(|digits| digits.len() == 16 && u64::from_str_radix(digits, 16).is_ok())
 }
 

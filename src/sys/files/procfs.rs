@@ -46,7 +46,7 @@ fn read_proc_self(name: &str) -> String {
 /// Returns the text of a file of the kernel, or an empty string if it can't be read.
 pub fn read_text(path: &Path) -> String {
     let bytes = read_bounded(path, FILE_BYTES_MAX).unwrap_or_default();
-    String::from_utf8_lossy(&bytes).into_owned()
+    String::from_utf8_lossy_owned(bytes)
 }
 
 /// Returns the milliseconds since boot, including time spent suspended, or `None` if unavailable.

@@ -11,7 +11,7 @@ use crate::sys::clock;
 
 /// A temporary directory counts as abandoned once it is this old and not locked. A newer one may
 /// belong to a process that has not locked it yet.
-const ABANDONED_AFTER: Duration = Duration::from_secs(60);
+const ABANDONED_AFTER: Duration = Duration::from_mins(1);
 
 /// Maximum number of attempts to remove the directory on drop.
 const REMOVALS_MAX: usize = 10;

@@ -153,7 +153,7 @@ impl Index {
             // names don't include the agent's ID, so use 0.
             let header_from_name = SegmentHeader {
                 last: file.first - 1,
-                totals: epoch_index.map(|e| e.totals).unwrap_or_default(),
+                totals: epoch_index.map_or_default(|e| e.totals),
                 ..SegmentHeader::new(Id(0), file.epoch, file.order)
             };
             let until = match depth {

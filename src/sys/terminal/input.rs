@@ -43,8 +43,8 @@ fn read_line(stream: &mut impl BufRead) -> io::Result<Option<String>> {
         line.truncate(LINE_LEN_MAX);
         stream.skip_until(b'\n')?;
     }
-    let line = line.strip_suffix(b"\n").unwrap_or(&line);
-    let line = line.strip_suffix(b"\r").unwrap_or(line);
+    let line = line.trim_suffix(b"\n");
+    let line = line.trim_suffix(b"\r");
     Ok(Some(String::from_utf8_lossy(line).into_owned()))
 }
 

@@ -41,7 +41,7 @@ pub use proxy::{Link, Proxy};
 pub use site::{Site, copy_dir, files_in, has_more_than_zero, secret_of, segments};
 
 /// The timeout after which a waiting test gives up.
-pub const SCRIPT_TIMEOUT: Duration = Duration::from_secs(600);
+pub const SCRIPT_TIMEOUT: Duration = Duration::from_mins(10);
 
 thread_local! {
     /// The programs that this test has started.

@@ -103,7 +103,7 @@ fn expand<'t>(base: &str, text: &'t str, each: &mut dyn FnMut(String)) -> &'t st
             let end = rest.find([',', '}']).unwrap_or(rest.len());
             rest = rest[end..].trim_start_matches(',').trim_start();
         }
-        return rest.strip_prefix('}').unwrap_or(rest);
+        return rest.trim_prefix('}');
     }
     let end = text.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(text.len());
     let path = format!("{base}{}", &text[..end]);

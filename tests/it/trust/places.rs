@@ -17,7 +17,7 @@ const VISITORS: usize = 360;
 /// Longest wait for eight answers over HTTP while strangers hold all places. On an idle machine they
 /// take 8 s. If each waited until a stranger has to leave, it would be longer than this. The
 /// time depends on the machine, so only the `torture` suite checks it.
-const ANSWERS_WITHIN: Duration = Duration::from_secs(60);
+const ANSWERS_WITHIN: Duration = Duration::from_mins(1);
 
 /// Connections that each say the same and then wait. When one is closed, another takes its place.
 struct Crowd {

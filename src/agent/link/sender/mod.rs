@@ -33,7 +33,7 @@ const CONGESTED_STATES_MAX: usize = 8;
 const RESUME_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often an unchanged status is sent, so that the manager can compare clocks and show the
 /// line's latency.
-const STATUS_INTERVAL: Duration = Duration::from_secs(60);
+const STATUS_INTERVAL: Duration = Duration::from_mins(1);
 /// The number of new records that makes a status worth sending earlier. With fewer, it would take
 /// as many bytes as they do.
 const STATUS_RECORDS: u64 = 16;

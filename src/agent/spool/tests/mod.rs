@@ -175,7 +175,7 @@ fn records_that_overflow_while_the_disk_is_full_become_one_gap() {
 
 #[test]
 fn a_full_batch_is_written_before_the_flush_time() {
-    const FLUSH: Duration = Duration::from_secs(3600);
+    const FLUSH: Duration = Duration::from_hours(1);
     let rig = Rig::flushing(64 << 20, FLUSH);
     let mut line = String::new();
     let span = SeqSpan { first: 1, seq: 1 };
@@ -274,14 +274,14 @@ fn while_the_disk_hangs_the_memory_that_is_used_has_a_limit() {
     let rig = Rig::new(64 << 20);
     rig.push(1);
     rig.pass(50 * MS);
-    disk::with(|disk| disk.slow_down(Path::new(DIR), Duration::from_secs(3600)));
+    disk::with(|disk| disk.slow_down(Path::new(DIR), Duration::from_hours(1)));
     for _ in 0..40 {
         rig.push(10_000);
         rig.pass(50 * MS + SYNC_EVERY);
     }
     assert_eq!(lock(&rig.spool.queue).count, QUEUE_MAX);
     assert!(rig.spool.dropped() > 0);
-    rig.pass(Duration::from_secs(3 * 3600));
+    rig.pass(Duration::from_hours(3));
     assert_eq!((rig.written(), total(&rig.read())), (400_001, 400_001));
 }
 
@@ -460,7 +460,7 @@ fn a_disk_that_is_full_for_a_while_costs_no_records() {
     for _ in 0..6 {
         restart(&mut rig, 64 << 20);
         rig.push(1_000);
-        rig.pass(Duration::from_secs(60));
+        rig.pass(Duration::from_mins(1));
     }
     leave(0);
     for _ in 0..600 {
@@ -468,7 +468,7 @@ fn a_disk_that_is_full_for_a_while_costs_no_records() {
         rig.pass(Duration::from_secs(1));
     }
     leave(8_000_000);
-    rig.pass(Duration::from_secs(60));
+    rig.pass(Duration::from_mins(1));
     let runs = rig.spool.ranges();
     let totals = runs.iter().map(|run| total(&read(&rig.spool, *run, 0)));
     assert_eq!(totals.collect::<Vec<_>>(), [1_000, 1_000, 1_000, 1_000, 1_000, 1_600]);

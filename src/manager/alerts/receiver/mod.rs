@@ -47,11 +47,11 @@ use crate::model::{Name, Wall};
 
 /// How long to keep retrying a message. After that, it is abandoned and a new one is built from the
 /// current state.
-const MESSAGE_LIFETIME: Duration = Duration::from_secs(300);
+const MESSAGE_LIFETIME: Duration = Duration::from_mins(5);
 /// The minimum and maximum delay before a retry. Between these limits, the delay equals the time
 /// since the first failure.
 const RETRY_MIN: Duration = Duration::from_secs(5);
-const RETRY_MAX: Duration = Duration::from_secs(300);
+const RETRY_MAX: Duration = Duration::from_mins(5);
 /// A message with at least this many events indicates a large incident. The next message is then
 /// delayed by [`BURST_WAIT`], so that it can include the incident's remaining events.
 const BURST_MIN: usize = 10;

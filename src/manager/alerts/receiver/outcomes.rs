@@ -16,7 +16,7 @@ use crate::net::http::{DeliveryError, HOURLY, Retry};
 /// How long deliveries must fail before the other receivers are notified.
 const UNREACHABLE_AFTER_MS: u64 = 600_000;
 /// The longest time between two observations that counts as failing. The host may have been asleep.
-const OBSERVATION_GAP_MAX: Duration = Duration::from_secs(60);
+const OBSERVATION_GAP_MAX: Duration = Duration::from_mins(1);
 
 impl Receiver {
     /// Adds the time since the last call to the duration of the failure, if a message was

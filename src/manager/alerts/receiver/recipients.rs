@@ -18,7 +18,7 @@ use crate::net::http::{DeliveryError, HOURLY, Retry};
 /// dropped first.
 const DEFERRED_MAX: usize = 20;
 /// How long to keep retrying a message for a recipient that the mail server refused.
-const DEFERRED_LIFETIME: Duration = Duration::from_secs(24 * 3600);
+const DEFERRED_LIFETIME: Duration = Duration::from_hours(24);
 
 /// Tracks which of an e-mail receiver's recipients the mail server has refused, and the messages
 /// that are still to be delivered to them.

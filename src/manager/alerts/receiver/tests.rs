@@ -298,7 +298,7 @@ impl Play {
 /// `db was down 30s` for an outage that was over before it could be reported.
 fn shown(message: &Notification) -> String {
     let events = message.events.iter().map(|event| {
-        let lasted = event.lasted().map_or(String::new(), |l| format!(" {}s", l.as_secs()));
+        let lasted = event.lasted().map_or_default(|l| format!(" {}s", l.as_secs()));
         let name = event.subject.name();
         if event.is_past() {
             return format!(
@@ -469,7 +469,7 @@ fn a_manager_that_is_alive_says_so_at_each_repeat() {
          70 host unknown:
          200 host alive:
          201: host alive<alive";
-    let rule = AlertRule { repeat: Some(Duration::from_secs(60)), ..waiting(10) };
+    let rule = AlertRule { repeat: Some(Duration::from_mins(1)), ..waiting(10) };
     play(AlertRule { on: vec![EventKind::Alive], ..rule.clone() }, script);
     // Among others, it does not wait for them, nor they for it.
     let script = "1 host alive:
@@ -491,7 +491,7 @@ fn a_manager_that_is_alive_says_so_at_each_repeat() {
 
 #[test]
 fn a_manager_with_a_new_name_is_alive_and_the_old_name_is_forgotten() {
-    let mut play = Play::new(AlertRule { repeat: Some(Duration::from_secs(60)), ..rule() });
+    let mut play = Play::new(AlertRule { repeat: Some(Duration::from_mins(1)), ..rule() });
     let known = Notified::new(Condition::Alive.since(at(0)), at(0));
     play.receiver.state.notified.insert(Subject::Manager(name("old")), known);
     play.change("host alive");
@@ -1350,7 +1350,7 @@ fn only_time_with_evidence_of_a_failure_counts() {
 
     // No attempt is made in an hour's pause, and none after a message has been rejected.
     for (retry, second_failure_at) in
-        [(Retry::After(Duration::from_secs(3600)), 900), (Retry::SkipMessage, 610)]
+        [(Retry::After(Duration::from_hours(1)), 900), (Retry::SkipMessage, 610)]
     {
         let mut play = Play::new(rule());
         play.next = retry;
@@ -1689,7 +1689,7 @@ fn a_warning_opens_an_incident_only_for_a_recent_outage_after_the_last_recovery(
 
 #[test]
 fn an_outage_that_the_user_lowers_keeps_its_incident_and_wakes_again_when_it_is_raised() {
-    let repeat = Some(Duration::from_secs(60));
+    let repeat = Some(Duration::from_mins(1));
     let mut play = Play::new(AlertRule { repeat, ..rule_with_format(PayloadFormat::PagerDuty) });
     play.change("db down");
     play.until(10);
@@ -1815,7 +1815,7 @@ fn a_message_about_unchecked_targets_is_overtaken_once_they_are_checked() {
 
 #[test]
 fn a_new_warning_comes_before_an_urgent_reminder() {
-    let rule = AlertRule { repeat: Some(Duration::from_secs(60)), ..rule() };
+    let rule = AlertRule { repeat: Some(Duration::from_mins(1)), ..rule() };
     play(rule, "0 db down:\n60 web slow: db down<up\n61: web slow<up, db down<down");
 }
 

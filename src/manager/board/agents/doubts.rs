@@ -11,7 +11,7 @@ use crate::model::maintenance::Span;
 use crate::model::symptom::LineCondition;
 
 /// How long to wait for the testimony of other places.
-const WITNESSES_WITHIN: Duration = Duration::from_secs(60);
+const WITNESSES_WITHIN: Duration = Duration::from_mins(1);
 /// How often places are compared while a verdict is pending, or while a disproved doubt lasts.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 const DISPROVED_REVIEW_INTERVAL: Duration = Duration::from_secs(10);

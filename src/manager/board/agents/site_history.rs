@@ -18,7 +18,7 @@ use crate::model::{Epoch, PathEvidence, Wall};
 /// outage behind the line would be blamed on its target once the line's outage is forgotten.
 pub(super) const RECENT_MAX: usize = 256;
 /// How often a site's timeline is rebuilt without new input, because its evidence ages.
-const REBUILD_INTERVAL: Duration = Duration::from_secs(60);
+const REBUILD_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The recent history of one agent's site (its host and network): restarts, network faults and
 /// disconnections.

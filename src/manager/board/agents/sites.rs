@@ -82,7 +82,7 @@ impl Agents {
     /// Evaluates the sites of the active agents, after their conditions have been announced,
     /// and returns the further changes to announce. `last_no` numbers the finished periods.
     pub fn evaluate_sites(&mut self, rows: &Rows, last_no: &mut u64, now: Wall) -> Vec<Change> {
-        self.own = self.built_in().map(|own| self.own_site(rows, own, now)).unwrap_or_default();
+        self.own = self.built_in().map_or_default(|own| self.own_site(rows, own, now));
         let own = self.built_in().filter(|_| !self.active.is_empty());
         let own_line = own.map(|own| self.line(own.no, now));
         let mut changes = Vec::new();

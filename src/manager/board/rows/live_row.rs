@@ -632,7 +632,7 @@ impl LiveRow {
         if self.is_skipped && self.is_stale() {
             return format!("agent {}: {}", self.agent, Blindness::Exhausted.description()).into();
         }
-        self.last.as_ref().map(|last| last.text.clone()).unwrap_or_default()
+        self.last.as_ref().map_or_default(|last| last.text.clone())
     }
 
     /// Returns whether the latest probe got no response, regardless of whether the agent blamed the

@@ -10,7 +10,7 @@ use crate::manager::gate::delays;
 use crate::model::{Certificate, Wall};
 
 /// How long a replaced certificate is recognised if it comes back.
-const REMEMBERED_FOR: Duration = Duration::from_secs(86_400);
+const REMEMBERED_FOR: Duration = Duration::from_hours(24);
 /// Maximum number of certificates kept per row. The one that was seen longest ago is dropped first.
 const CERTIFICATES_MAX: usize = 8;
 

@@ -19,7 +19,7 @@ use crate::model::maintenance::Span;
 use crate::model::{Wall, millis};
 
 /// A reboot takes at least this long, so it can only fall between two probes at a longer interval.
-const REBOOT_MIN: Duration = Duration::from_secs(60);
+const REBOOT_MIN: Duration = Duration::from_mins(1);
 
 /// An outage that has not been announced.
 #[derive(Clone, Copy)]

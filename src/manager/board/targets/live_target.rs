@@ -805,7 +805,7 @@ mod tests {
     fn a_series_gets_one_number_when_its_recovery_has_lasted_unless_that_is_muted() {
         for (muted, expected) in [(None, &[span(10, 120)][..]), (Some(Cause::Silence), &[])] {
             let mut play = Play::new(&["a"], &["web"], MAJORITY);
-            play.fleet.targets[0].outage_after = Some(Duration::from_secs(60));
+            play.fleet.targets[0].outage_after = Some(Duration::from_mins(1));
             play.show(0);
             play.rows(0, "a", "+ x x x x + + + x x x x +");
             play.board.has_unsaved_times = false;

@@ -21,7 +21,7 @@ use crate::model::maintenance::Span;
 use crate::model::{CheckKind, Name, Wall};
 
 /// How long the end of a loss is remembered for receivers that can't be told at once.
-const REMEMBERED_FOR: Duration = Duration::from_secs(7 * 86_400);
+const REMEMBERED_FOR: Duration = Duration::from_hours(7 * 24);
 
 /// The sites that used to reach one target, and fail to or have lately.
 #[derive(Debug, Default)]

@@ -9,7 +9,7 @@ use crate::model::Wall;
 use crate::model::maintenance::Span;
 
 /// How often wrong answers may prolong the notice. Each time causes a write to disk.
-const PROLONG_INTERVAL: Duration = Duration::from_secs(60);
+const PROLONG_INTERVAL: Duration = Duration::from_mins(1);
 
 impl LiveTarget {
     /// Opens or prolongs the notice. Call this before it is closed for being quiet.

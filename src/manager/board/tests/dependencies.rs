@@ -426,7 +426,7 @@ fn such_a_receiver_hears_of_no_outage_twice_and_of_none_whose_cause_was_brief() 
     assert_eq!(rack.kinds(), ["down", "up"]);
 
     let mut rack = Rack::new(10, WEB, &[("vm", 300..340), ("web", 300..440)]);
-    rack.receiver.rule.group_wait = Duration::from_secs(60);
+    rack.receiver.rule.group_wait = Duration::from_mins(1);
     assert_eq!(rack.finish(), []);
 }
 

@@ -8,7 +8,7 @@ use crate::model::alert::Subject;
 
 fn slow_fleet(agents: &[&str], targets: &[&str]) -> Play {
     let mut play = Play::new(agents, targets, MAJORITY);
-    play.fleet.defaults.settings.interval = Some(Duration::from_secs(300));
+    play.fleet.defaults.settings.interval = Some(Duration::from_mins(5));
     play.show(0);
     play
 }
@@ -72,7 +72,7 @@ fn an_open_alert_keeps_its_reminders() {
 #[test]
 fn outages_that_no_failure_proves_long_enough_still_add_up() {
     let mut play = slow_fleet(&["a"], &["web"]);
-    play.fleet.targets[0].outage_after = Some(Duration::from_secs(180));
+    play.fleet.targets[0].outage_after = Some(Duration::from_mins(3));
     play.show(0);
     play.rows(10, "a", "+ x x x");
     play.rows(210, "a", "+ +");
@@ -85,7 +85,7 @@ fn outages_that_no_failure_proves_long_enough_still_add_up() {
 #[test]
 fn a_daily_target_waits_ten_minutes_at_most_for_its_dependency() {
     let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
-    play.fleet.defaults.settings.interval = Some(Duration::from_secs(86_400));
+    play.fleet.defaults.settings.interval = Some(Duration::from_hours(24));
     play.show(0);
     play.rows(10, "a", "++ xx .x .x");
     assert_eq!(told(&mut play, 41), Some(Condition::Fine));

@@ -39,7 +39,7 @@ impl Play {
     }
 
     fn subject(&self, receiver: &mut Receiver, second: u64) -> String {
-        self.message(receiver, second).map(|message| message.subject()).unwrap_or_default()
+        self.message(receiver, second).map_or_default(|message| message.subject())
     }
 }
 
@@ -81,7 +81,7 @@ fn a_pause_closes_the_incident_without_a_recovery() {
         assert_eq!(play.subject(&mut receiver, 299), "");
         play.rows(300, "a", after);
         let message = play.message(&mut receiver, 321);
-        assert_eq!(message.as_ref().map(Notification::subject).unwrap_or_default(), expected);
+        assert_eq!(message.as_ref().map_or_default(Notification::subject), expected);
         assert!(message.is_none_or(|message| message.events[0].is.since == at(300)));
     }
 }
@@ -117,7 +117,7 @@ fn a_new_customer_hears_nothing_of_the_former_address() {
         play.board.record(&name("a"), E, &began, |at| at, at(75));
         play.rows(80, "a", after);
         let message = play.message(&mut receiver, 101);
-        assert_eq!(message.as_ref().map(Notification::subject).unwrap_or_default(), expected);
+        assert_eq!(message.as_ref().map_or_default(Notification::subject), expected);
         assert!(message.is_none_or(|message| message.events[0].is.since == at(80)));
     }
 }
@@ -142,7 +142,7 @@ fn results_from_before_a_pause_do_not_return_with_a_restart() {
 fn after_a_restart_a_result_lasts_as_long_as_the_interval_at_its_time() {
     for (edited_at, expected) in [(5, State::Up), (100, State::Stale)] {
         let mut play = play();
-        let hourly = Some(Duration::from_secs(3600));
+        let hourly = Some(Duration::from_hours(1));
         play.edit(edited_at, |fleet| fleet.defaults.settings.interval = hourly);
 
         play.restart_with(200, &[record(1, 10, "db", 1, None)], |agent| agent.replay_from = at(8));
@@ -217,7 +217,7 @@ fn each_group_is_told_its_own_part_of_an_outage() {
         let mut texts = Vec::new();
         for (receiver, pattern) in receivers.iter_mut().zip(patterns) {
             receiver.set_rule(&receiver.rule.clone(), select(play, pattern));
-            texts.push(play.message(receiver, second).map(|it| it.text()).unwrap_or_default());
+            texts.push(play.message(receiver, second).map_or_default(|it| it.text()));
         }
         texts
     };
@@ -237,7 +237,7 @@ fn each_group_is_told_its_own_part_of_an_outage() {
 #[test]
 fn after_a_pause_results_are_expected_at_the_pace_of_the_remaining_targets() {
     let mut play = play();
-    play.edit(1, |fleet| fleet.targets[1].settings.interval = Some(Duration::from_secs(3_600)));
+    play.edit(1, |fleet| fleet.targets[1].settings.interval = Some(Duration::from_hours(1)));
     play.board.storing_manager = Some(name("hq"));
     play.rows(10, "a", "++");
     play.set_paused(15, 0, true);

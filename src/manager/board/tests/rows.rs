@@ -311,7 +311,7 @@ fn a_summary_of_a_removed_target_is_ignored() {
 #[test]
 fn results_after_the_clock_is_set_back_follow_older_summaries() {
     let mut play = web();
-    let an_hour = Duration::from_secs(3600);
+    let an_hour = Duration::from_hours(1);
     let results: Vec<(Wall, u64)> = (1..20).map(|i| (at(10 * i), 1_000)).collect();
     let of = vec![TargetSummary::from_results(name("web"), &results)];
     let summary = Body::Summary { first: 1, of };
@@ -401,7 +401,7 @@ fn a_longer_interval_prolongs_a_valid_result_but_revives_no_stale_one() {
     for (edited_at, expected) in [(15, State::Up), (100, State::Stale)] {
         let mut play = web();
         play.play(10, "+");
-        play.fleet.defaults.settings.interval = Some(Duration::from_secs(3600));
+        play.fleet.defaults.settings.interval = Some(Duration::from_hours(1));
         play.show(edited_at);
         assert_eq!(play.state(200).0, expected, "{edited_at}");
         play.play(210, "+");

@@ -14,7 +14,7 @@ const OLDEST_AGENT: Release = Release(0, 7, 0);
 /// has been restarted times out sooner.
 const CLONED_AFTER: Duration = Duration::from_secs(2 * IDLE_TIMEOUT_S);
 /// How long a clone must stay away to count as gone. It would retry many times within that time.
-const CLONE_GONE_AFTER: Duration = Duration::from_secs(180);
+const CLONE_GONE_AFTER: Duration = Duration::from_mins(3);
 
 /// A series of refusals in favour of the same process.
 #[derive(Debug, Clone, Copy)]

@@ -57,7 +57,7 @@ impl Backlog {
         let period = zone.local(from).through(zone.local(to));
         // Today's date would push the end of the period out of the live view.
         let today = format!("{} ", zone.local(now).date());
-        Some(format!("sent {results} from {}", period.strip_prefix(&today).unwrap_or(&period)))
+        Some(format!("sent {results} from {}", period.trim_prefix(&today)))
     }
 
     fn add(&mut self, results: u64, from: Wall, to: Wall) {

@@ -24,7 +24,7 @@ use crate::model::{ContentHash, Mono, Name, Revision, Target, micros};
 use crate::sys::{clock, threads};
 
 /// The pause before a configuration that the agent rejected is sent again.
-const OFFER_AGAIN: Duration = Duration::from_secs(120);
+const OFFER_AGAIN: Duration = Duration::from_mins(2);
 /// How late an agent's blank keepalive may be before the manager sends one of its own. Answering
 /// is cheaper, because the same packet then carries TCP's acknowledgement.
 const KEEPALIVE_SLACK: Duration = Duration::from_millis(500);

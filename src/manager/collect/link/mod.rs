@@ -52,7 +52,7 @@ const SYNC_INTERVAL: Duration = Duration::from_millis(500);
 /// bandwidth quickly.
 const BACKLOG_SYNC_INTERVAL: Duration = Duration::from_millis(100);
 /// Minimum time between changes of an agent's ID, each of which creates a new history.
-const ID_CHANGE_INTERVAL_MIN: Duration = Duration::from_secs(300);
+const ID_CHANGE_INTERVAL_MIN: Duration = Duration::from_mins(5);
 /// How long to wait for a removed agent to confirm that it has stopped probing, before
 /// disconnecting it.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -575,7 +575,7 @@ impl Inner {
             is_cloned: self.state.is_cloned,
             clock_offset_ms: self.state.clock_offset_ms,
             held: self.state.announced_count(),
-            revision: applied.map(|applied| applied.counter.to_string()).unwrap_or_default(),
+            revision: applied.map_or_default(|applied| applied.counter.to_string()),
             pending: !self.reads_only && self.is_config_pending(),
             ..self.shown.clone()
         }

@@ -51,10 +51,10 @@ const ARCHIVE_DIVISOR: u64 = 4;
 const SINGLES_MAX: u32 = 12;
 /// How long the disk may stay full before old records are deleted to make space for new ones. The
 /// agents can be expected to buffer their new records for this long.
-const DISK_FULL_GRACE: Duration = Duration::from_secs(24 * 3600);
+const DISK_FULL_GRACE: Duration = Duration::from_hours(24);
 /// Time between segment deletions while the disk is full. Deleting slowly limits how much history
 /// is lost if another program keeps using up the freed space.
-const DISK_FULL_EVICTION_INTERVAL: Duration = Duration::from_secs(3600);
+const DISK_FULL_EVICTION_INTERVAL: Duration = Duration::from_hours(1);
 
 /// The disk usage of one agent, across all IDs that it has connected with.
 #[derive(Default)]
@@ -277,14 +277,13 @@ impl Shared {
     fn unarchived_time(&self, owner: &str, id: Id, segment: &Segment) -> Spans {
         let extent = self.extent(owner, id, segment);
         let dir = ArchiveDir::new(self.data(), id);
-        extent.map(|extent| dir.lacking(&extent, self.now())).unwrap_or_default()
+        extent.map_or_default(|extent| dir.lacking(&extent, self.now()))
     }
 
     /// Returns the unarchived time of a history's oldest segment, and of the pause after it.
     fn unarchived_time_of_oldest(&self, owner: &str, id: Id) -> Spans {
         let [oldest, next] = self.oldest_segments(id);
-        let mut unarchived =
-            oldest.map(|it| self.unarchived_time(owner, id, &it)).unwrap_or_default();
+        let mut unarchived = oldest.map_or_default(|it| self.unarchived_time(owner, id, &it));
         let last = unarchived.iter().next_back();
         if let Some(last) = last {
             let next_start = next.and_then(|next| self.extent(owner, id, &next)?.times);

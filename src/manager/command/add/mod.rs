@@ -171,7 +171,7 @@ fn describe_dry_run(
 /// Returns what to append to an error if one of the `words` names a file instead of a target.
 fn file_hint(words: &[String]) -> String {
     let file = words.iter().find(|word| Path::new(word).is_file());
-    file.map_or(String::new(), |file| {
+    file.map_or_default(|file| {
         format!("\nto import a file, pass it as input in a shell: add - <{}", hint::quote(file))
     })
 }
@@ -181,7 +181,7 @@ pub(super) fn first_results(editor: &FleetEditor<'_>, outcome: &AddOutcome) -> S
     let heartbeats: HashSet<&str> = outcome.heartbeats.iter().map(Name::as_str).collect();
     let mut names: Vec<&str> = outcome.added.iter().map(String::as_str).collect();
     names.retain(|name| !heartbeats.contains(name));
-    editor.ask.as_ref().map(|ask| glance::first_results(ask, &names)).unwrap_or_default()
+    editor.ask.as_ref().map_or_default(|ask| glance::first_results(ask, &names))
 }
 
 /// Adds the targets that a user typed. After a failure, the caller must discard `fleet`.

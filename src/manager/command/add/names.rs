@@ -23,7 +23,7 @@ pub(super) fn candidates(row: &Service, address: &TargetAddress) -> Vec<String> 
 
 /// Returns the name that `row` gives its device, or an empty string if it has no usable one.
 fn own_name(row: &Service) -> String {
-    row.names.first().map(|name| sanitize(name)).unwrap_or_default()
+    row.names.first().map_or_default(|name| sanitize(name))
 }
 
 /// Returns whether `name` is one that [`candidates`] could have chosen for `row`, with or without a

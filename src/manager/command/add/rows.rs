@@ -384,7 +384,7 @@ pub(super) fn add_rows_to(
             }
             Err(SkipReason::Unparsable(expected)) => {
                 let name = row.names.first().filter(|_| !row.is_named);
-                let name = name.map_or(String::new(), |name| format!("{name} at "));
+                let name = name.map_or_default(|name| format!("{name} at "));
                 outcome.skipped.push(format!("{name}{}: {expected}", quoted(&row.text)));
                 outcome.invalid += 1;
             }
@@ -628,7 +628,7 @@ fn new_target<'f>(
     if let Some(target) = look_up(fleet, index, &key).first().filter(|_| is_named) {
         let name = &target.name;
         let address = target.full_address();
-        let place = target.group.as_ref().map_or(String::new(), |it| format!(" in the group {it}"));
+        let place = target.group.as_ref().map_or_default(|it| format!(" in the group {it}"));
         let remedy = if target.group == row.group {
             format!("to change it, run: {}", hint::manager(&format!("set {name} address=ADDRESS")))
         } else {

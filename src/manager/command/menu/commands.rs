@@ -233,7 +233,7 @@ fn run_in_child(args: &Args) -> Result<String> {
         command.stdout(Stdio::inherit());
     }
     let output = command.output().context(|| format!("run {}", args.program.name))?;
-    Ok(String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+    Ok(String::from_utf8_lossy_owned([output.stdout, output.stderr].concat()))
 }
 
 /// Splits a line into words as a shell would, but expands only `~/`. A backslash is an
@@ -275,7 +275,7 @@ pub(super) fn split_words(line: &str) -> Result<Vec<String>> {
 /// Returns the line without a leading program name, so that examples can be pasted as they are.
 /// `help COMMAND` becomes `COMMAND --help`.
 pub(super) fn normalize(line: &str) -> String {
-    let line = line.strip_prefix("sudo tcpmon-manager ").unwrap_or(line);
+    let line = line.trim_prefix("sudo tcpmon-manager ");
     let line = match line.split_once(' ') {
         Some((program, rest)) if program.ends_with("tcpmon-manager") && !program.contains('=') => {
             rest.trim_start()

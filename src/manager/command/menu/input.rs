@@ -358,7 +358,7 @@ impl View<'_> {
 pub(super) fn typed_setting(key: &str, text: &str) -> Setting {
     let parsed = json::parse(text.as_bytes()).ok();
     let unquoted = parsed.and_then(|value| value.str()).filter(|_| !key.starts_with("json"));
-    let unquoted = unquoted.as_deref().or_else(|| text.strip_prefix('\'')?.strip_suffix('\''));
+    let unquoted = unquoted.as_deref().or_else(|| text.strip_circumfix('\'', '\''));
     match unquoted.unwrap_or(text) {
         "-" => Setting::new(key, ""),
         // A command line is typed with spaces between its arguments.

@@ -181,7 +181,7 @@ impl Menu<'_> {
         if !self.choose_file(console, path, Occasion::Created)? {
             return Ok(());
         }
-        let targets = fleet_file::read(path).map(|fleet| fleet.targets).unwrap_or_default();
+        let targets = fleet_file::read(path).map_or_default(|fleet| fleet.targets);
         let has_urls = self.print_heartbeat_urls(console, &targets)?;
         let fleets = previous.zip(self.core.map(|core| core.fleet()));
         // A script's next line is meant to leave the results.
@@ -208,7 +208,7 @@ impl Menu<'_> {
             caller: Caller::Menu { core: None, zone: self.zone.clone() },
             ..self.editor()
         };
-        let outcome = input::add_command(line.strip_prefix("add ").unwrap_or(line))
+        let outcome = input::add_command(line.trim_prefix("add "))
             .map_err(EarlyExit::from)
             .and_then(|words| add::run(&self.parse_command(&words)?, &editor));
         commands::print_command_outcome(console, "add", outcome)

@@ -192,7 +192,7 @@ impl Menu<'_> {
 
     /// Prints what the manager in this process has logged since the last call.
     fn print_notices(&self, console: &mut Console<'_>) -> io::Result<()> {
-        let mut notices = self.core.map(|core| core.take_notices()).unwrap_or_default();
+        let mut notices = self.core.map_or_default(|core| core.take_notices());
         let known_changes = self.known_changes.take();
         notices.retain(|notice| !known_changes.contains(notice));
         console.print_lines(notices)

@@ -124,7 +124,7 @@ fn list_row(
     let first_set = |keys: &[&str]| {
         let mut found =
             keys.iter().filter_map(|key| rows.iter().find(|r| r.is_set && r.key == *key));
-        found.next().map_or(String::new(), |row| row.value.clone())
+        found.next().map_or_default(|row| row.value.clone())
     };
     let address = match entry.section {
         Section::Target => fleet.targets[index].shown_address(),
@@ -192,7 +192,7 @@ pub(super) fn settings_page(entry: &Selector, rows: &[SettingRow], page: usize) 
     for (number, row) in &pages[page] {
         let key = shorten(&row.key, KEY_COLUMNS_MAX);
         let value = shorten(&row.value, VALUE_COLUMNS_MAX);
-        let number = number.map_or(String::new(), |number| number.to_string());
+        let number = number.map_or_default(|number| number.to_string());
         cells.push([number, key, value, summary(&row.description)]);
     }
 

@@ -31,7 +31,7 @@ pub(super) const LISTED_NAMES_MAX: usize = 8;
 const REMOVED_NAMES_MAX: usize = 200;
 
 /// How long it may take to find that a new target is down, besides a few of its intervals.
-const FIRST_OUTAGE_WITHIN: Duration = Duration::from_secs(300);
+const FIRST_OUTAGE_WITHIN: Duration = Duration::from_mins(5);
 
 pub const REMOVE: Program = Program {
     name: "tcpmon-manager remove",

@@ -165,7 +165,7 @@ pub struct OwnSite {
 
 impl OwnSite {
     /// How long the built-in agent may take to detect that its line is down.
-    pub const DETECTED_WITHIN: Duration = Duration::from_secs(60);
+    pub const DETECTED_WITHIN: Duration = Duration::from_mins(1);
 
     /// Returns whether an ongoing outage of the manager's network is why an agent is away.
     pub fn explains(&self, away: Away) -> bool {

@@ -23,7 +23,7 @@ const SHARED_MIN: usize = 2;
 /// How far the starts may differ in two records of one doubt, because each is converted separately.
 const SAME_WITHIN: Duration = Duration::from_secs(2);
 /// How much earlier or later than the manager a site may notice that packet loss begins or ends.
-const LOSS_TOLERANCE: Duration = Duration::from_secs(600);
+const LOSS_TOLERANCE: Duration = Duration::from_mins(10);
 
 /// A period in which an agent doubted its line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

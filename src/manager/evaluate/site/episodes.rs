@@ -15,11 +15,11 @@ use crate::model::stats::Spans;
 use crate::model::symptom::{Grade, Symptom};
 
 /// Trouble belongs to one episode if it pauses for less than this.
-pub const EPISODE_PAUSE: Duration = Duration::from_secs(1800);
+pub const EPISODE_PAUSE: Duration = Duration::from_mins(30);
 /// How often the copy is renewed during an episode. A restart replays far more than this.
-const COPY_INTERVAL: Duration = Duration::from_secs(900);
+const COPY_INTERVAL: Duration = Duration::from_mins(15);
 /// How long an episode is remembered after its end, for a receiver that has quiet hours.
-const KEPT_FOR: Duration = Duration::from_secs(86_400);
+const KEPT_FOR: Duration = Duration::from_hours(24);
 /// The number of latest outages among which a live timeline has no gaps.
 const LIVE_OUTAGES_MAX: usize = 64;
 /// Maximum length of the copy's lists, which is enough for an outage every five minutes for a week.

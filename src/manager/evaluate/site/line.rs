@@ -28,9 +28,9 @@ use crate::model::symptom::{
 use crate::model::{Versioned, Wall, millis};
 
 /// The longest period that the current quality covers.
-const RECENT: Duration = Duration::from_secs(300);
+const RECENT: Duration = Duration::from_mins(5);
 /// The period that the current latency covers, and the shortest that the current loss does.
-const PRESENT: Duration = Duration::from_secs(60);
+const PRESENT: Duration = Duration::from_mins(1);
 /// The current loss reaches back until it rests on this many packets, so that it doesn't jump about.
 const PRESENT_PACKETS: u64 = 100;
 /// Fewer packets than this often all get through on a line with heavy loss.
@@ -38,9 +38,9 @@ const CLEAN_PACKETS_MIN: u64 = 40;
 /// Maximum number of records kept for the current quality.
 const RECENT_MAX: usize = 64;
 /// How long a restarted agent may need to confirm that the line is still degraded.
-const CONFIRMED_WITHIN: Duration = Duration::from_secs(300);
+const CONFIRMED_WITHIN: Duration = Duration::from_mins(5);
 /// An agent reports that its line has recovered once the loss has been low for this long.
-const RECOVERY: Duration = Duration::from_secs(300);
+const RECOVERY: Duration = Duration::from_mins(5);
 /// The part of that wait whose records have none of the earlier losses. A loss is recorded a little late.
 const RECOVERED_FOR: Duration = Duration::from_secs(270);
 /// How long the symptoms must have been absent before screens call the line good again.
@@ -196,7 +196,7 @@ impl CurrentLine {
         let measured = measured.filter(|_| is_working).unwrap_or_default();
         let is_line = !is_private || state == LineState::Degraded;
         let degraded = unfinished.filter(|quality| quality.degraded.is_some());
-        let recorded_place = heavy.last().map(|period| period.condition.place).unwrap_or_default();
+        let recorded_place = heavy.last().map_or_default(|period| period.condition.place);
 
         let mut symptoms = BySymptom::default();
         for period in &others {
@@ -243,7 +243,7 @@ impl CurrentLine {
 
     /// Returns the place of that condition, or else the line.
     pub fn place(&self) -> LossPlace {
-        self.condition().map(|condition| condition.place).unwrap_or_default()
+        self.condition().map_or_default(|condition| condition.place)
     }
 
     /// Returns the present figure for a `symptom` that the line has, which may already be normal again.

@@ -84,7 +84,7 @@ pub const SIGNIFICANT: Duration = Duration::from_secs(30);
 /// an ordinary restart.
 pub const RESTART_MAX: Duration = Duration::from_secs(10);
 /// How long after a site's return to its main line a slow minute may still be the backup line's.
-const BACKUP_LAG: Duration = Duration::from_secs(120);
+const BACKUP_LAG: Duration = Duration::from_mins(2);
 /// The evidence for an outage that [is unrouted](SiteOutage::is_unrouted).
 pub const NO_ROUTE: &str = "the agent's host lost its default route";
 

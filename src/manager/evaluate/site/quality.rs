@@ -8,7 +8,7 @@ use crate::model::millis;
 use crate::model::stats::Ratio;
 
 /// A degraded period ends if the line is not measured for this long.
-pub(super) const UNMEASURED_MAX: Duration = Duration::from_secs(600);
+pub(super) const UNMEASURED_MAX: Duration = Duration::from_mins(10);
 
 /// The latency and the loss to the router from which they are worth pointing out.
 const NOTABLE_US: u64 = 30_000;

@@ -33,12 +33,12 @@ use crate::model::{Doubt, Epoch, INTERVAL_DEFAULT, PathEvidence, PathFault, Path
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(3);
 /// How long a host may take to start the agent after booting. Any further delay counts as an outage
 /// of the agent.
-const BOOT_MAX: Duration = Duration::from_secs(300);
+const BOOT_MAX: Duration = Duration::from_mins(5);
 /// How long a running agent may take to connect to a manager that has just started.
-const RECONNECTS_WITHIN: Duration = Duration::from_secs(60);
+const RECONNECTS_WITHIN: Duration = Duration::from_mins(1);
 /// How long after the agent's last record a network fault is still assumed to be ongoing. While a
 /// fault lasts, the agent repeats its record of the fault at shorter intervals than this.
-const FAULT_LIFETIME: Duration = Duration::from_secs(3600);
+const FAULT_LIFETIME: Duration = Duration::from_hours(1);
 
 /// What an agent's stored records show about the availability of its site (the agent's location).
 #[derive(Debug, Clone, Default)]
@@ -292,8 +292,7 @@ impl SiteRecords {
     pub fn handovers(histories: &[&SiteRecords]) -> Vec<Span> {
         let mut handovers = Vec::new();
         let mut recorded_until = Wall(0);
-        for pair in runs_by_machine(histories).windows(2) {
-            let [(machine, run), (next_machine, next)] = [pair[0], pair[1]];
+        for &[(machine, run), (next_machine, next)] in runs_by_machine(histories).array_windows() {
             recorded_until = recorded_until.max(run.last);
             if machine != next_machine && next.has_start && recorded_until < next.first {
                 handovers.push(Span { from: recorded_until, until: next.first });

@@ -167,9 +167,9 @@ fn blame_router_after_boot(outages: &mut Vec<SiteOutage>) {
 /// that and returned in time. Later restarts give it no more time.
 fn join_line(series: &[SiteOutage]) -> Vec<SiteOutage> {
     let mut joined = series.to_vec();
-    let mut pairs = series.windows(2);
+    let mut pairs = series.array_windows();
     let is_line = |outage: SiteOutage| outage.cause == SiteCause::Line && !outage.is_restart();
-    let Some(index) = pairs.position(|pair| pair[0].is_restart() && is_line(pair[1])) else {
+    let Some(index) = pairs.position(|[outage, next]| outage.is_restart() && is_line(*next)) else {
         return joined;
     };
     let restart = &series[index];

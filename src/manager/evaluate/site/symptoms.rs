@@ -15,7 +15,7 @@ use crate::model::symptom::{
 };
 
 /// Mild loss that began less than this before heavy loss was only the first sign of that.
-const SAME_ONSET_WITHIN: Duration = Duration::from_secs(120);
+const SAME_ONSET_WITHIN: Duration = Duration::from_mins(2);
 /// Fewer drop-outs than this are no symptom.
 const DROP_OUTS_MIN: u64 = 3;
 

@@ -370,7 +370,7 @@ fn faults_of_the_path_last_from_their_first_sign_until_they_are_lifted() {
         (
             "the agent's clock is wrong",
             |s| {
-                s.behind = Duration::from_secs(3_600);
+                s.behind = Duration::from_hours(1);
                 s.path(130, None, Some(105)).path(170, None, None);
             },
             "line 105-170",
@@ -423,7 +423,7 @@ fn a_disconnection_counts_only_while_it_lasts_or_if_nothing_explains_it() {
 #[test]
 fn excused_failures_become_an_outage_even_without_evidence() {
     fn excuse(script: &mut Script, first: u64, last: u64) {
-        script.records.excuse(at(first), Duration::from_secs(3_600));
+        script.records.excuse(at(first), Duration::from_hours(1));
         for second in (first..=last).step_by(10) {
             script.records.excuse(at(second), Duration::from_secs(10));
         }

@@ -349,7 +349,7 @@ mod tests {
             for (minute, is_down) in results {
                 let circumstances = Circumstances { is_down, ..Circumstances::default() };
                 let at = Wall(minute * 60_000);
-                recorder.counts_at(at, circumstances, Duration::from_secs(300)).probes += 1;
+                recorder.counts_at(at, circumstances, Duration::from_mins(5)).probes += 1;
             }
             recorder.end_slice();
             let slices = recorder.figures.finish().unwrap().slices();

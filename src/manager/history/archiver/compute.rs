@@ -18,7 +18,7 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 
 /// How much of an ongoing poor period is replayed, so that its loss is that of the whole period.
-const POOR_PERIOD_MAX: Duration = Duration::from_secs(3 * 86_400);
+const POOR_PERIOD_MAX: Duration = Duration::from_hours(3 * 24);
 
 impl Pass<'_> {
     /// Returns `None` if the day's records are deleted. `kept` is the header of an earlier version of

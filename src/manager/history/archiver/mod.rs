@@ -27,16 +27,16 @@ use crate::model::{Id, Name, Wall};
 use crate::sys::threads::{self, STACK_BYTES};
 use crate::sys::{clock, files};
 
-const DAY: Duration = Duration::from_secs(86_400);
+const DAY: Duration = Duration::from_hours(24);
 /// The longest time between two passes.
-const INTERVAL: Duration = Duration::from_secs(3600);
+const INTERVAL: Duration = Duration::from_hours(1);
 /// How long a pass waits after the start of a backlog, so that a short one is complete.
 const DELAY: Duration = Duration::from_secs(2);
 /// The pause after a pass, as a multiple of the time that it took, and its upper limit.
 const PAUSE_FACTOR: u32 = 50;
-const PAUSE_MAX: Duration = Duration::from_secs(600);
+const PAUSE_MAX: Duration = Duration::from_mins(10);
 /// How long the last day of a disconnected agent waits for its backlog.
-const AWAY_MAX: Duration = Duration::from_secs(2 * 86_400);
+const AWAY_MAX: Duration = Duration::from_hours(2 * 24);
 /// How long records wait for the first pass if the catalogue can't be saved, as on a full disk.
 const CATALOGUE_WAIT_MAX: Duration = Duration::from_secs(10);
 

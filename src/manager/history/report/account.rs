@@ -24,7 +24,7 @@ use crate::model::{Failure, Name, Wall};
 /// The maximum expected delay before a probe's result is recorded. An agent's results for a period
 /// are considered complete once it has delivered a record dated at least this long after the
 /// period's end.
-pub(super) const STORED_WITHIN: Duration = Duration::from_secs(120);
+pub(super) const STORED_WITHIN: Duration = Duration::from_mins(2);
 
 /// An agent that may still deliver results for the report's period.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -89,7 +89,7 @@ impl Report {
 /// Formats a share of time as a percentage without the sign. It is truncated, and has as many decimals as
 /// `goal` but at least two, so that it is below the goal only if the goal was missed.
 pub fn uptime_digits(Ratio(up_ms, total_ms): Ratio, goal: Option<Goal>) -> Option<String> {
-    let goal = goal.map(|goal| goal.to_string()).unwrap_or_default();
+    let goal = goal.map_or_default(|goal| goal.to_string());
     let decimals = goal.split_once('.').map_or(0, |(_, decimals)| decimals.len()).max(2);
     let scale = 10u128.pow(decimals as u32);
     let scaled = (u128::from(up_ms) * 100 * scale).checked_div(total_ms.into())?;

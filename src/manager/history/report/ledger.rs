@@ -125,8 +125,8 @@ impl Ledger {
         edges.dedup();
 
         let mut ledger = Ledger::default();
-        for pair in edges.windows(2).filter(|pair| existed.contains(pair[0])) {
-            let span = Span { from: pair[0], until: pair[1] };
+        for &[from, until] in edges.array_windows().filter(|[from, _]| existed.contains(*from)) {
+            let span = Span { from, until };
             let time_use = if excluded.contains(span.from) {
                 TimeUse::Excluded
             } else {

@@ -50,9 +50,9 @@ pub use request::{Format, ReportRequest, UnobservedRule};
 pub use subject::Subject;
 
 /// The default length of a report's window.
-pub const SINCE_DEFAULT: Duration = Duration::from_secs(24 * 3600);
+pub const SINCE_DEFAULT: Duration = Duration::from_hours(24);
 /// A target that is removed this soon after it was added was probably a mistake or a trial.
-const SHORT_LIFE: Duration = Duration::from_secs(3600);
+const SHORT_LIFE: Duration = Duration::from_hours(1);
 
 /// The evaluated history from which a report is built.
 type Replayed = HistoryWindow<ProbeCounts>;

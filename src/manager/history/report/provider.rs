@@ -21,7 +21,7 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 
 /// The chart of a shorter period is finer than the archive's half hours.
-const DETAILED_MAX: Duration = Duration::from_secs(7 * 86_400);
+const DETAILED_MAX: Duration = Duration::from_hours(7 * 24);
 
 /// Builds the report on the site of `agent`.
 pub fn build(

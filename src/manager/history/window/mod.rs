@@ -61,7 +61,7 @@ pub use reading::has_deleted_records;
 /// The maximum number of outages that pages and the API list. The oldest ones are dropped.
 pub const OUTAGES_MAX: usize = 1_000;
 /// The length of the day on which summer time begins.
-const SHORTEST_DAY: Duration = Duration::from_secs(23 * 3600);
+const SHORTEST_DAY: Duration = Duration::from_hours(23);
 
 /// An outage of a target, with its cause and the agents that observed it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -507,7 +507,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     }
 
     pub(super) fn paused(&self, target: &Name) -> Spans {
-        self.scope.catalogue.get(target).map(CatalogueTarget::paused).unwrap_or_default()
+        self.scope.catalogue.get(target).map_or_default(CatalogueTarget::paused)
     }
 
     /// Returns the periods whose records `agent` wrote, but that were dropped, damaged or deleted too early.
@@ -602,7 +602,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns the periods in which `target` was part of `selection`. This can change over time,
     /// for example when the target moves to another group.
     pub fn selected_spans(&self, target: &Name, selection: &Selection) -> Spans {
-        self.scope.catalogue.get(target).map(|known| selection.spans_of(known)).unwrap_or_default()
+        self.scope.catalogue.get(target).map_or_default(|known| selection.spans_of(known))
     }
 
     /// Returns the results for `target` that were read from the stored history of `agent`. There is

@@ -503,7 +503,7 @@ impl AgentState {
             let is_earlier_run = set.epoch != epoch && set.began_before(up_ms);
             set.boot == boot && set.seq == AWAITED && !is_earlier_run
         });
-        let measured = awaited.map(|index| self.clock_sets.remove(index)).unwrap_or_default();
+        let measured = awaited.map_or_default(|index| self.clock_sets.remove(index));
         self.insert_set(ClockSetting {
             epoch,
             seq,

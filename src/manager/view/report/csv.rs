@@ -90,7 +90,7 @@ impl Report {
                 whole.get("parts").filter(|_| !self.predates_upgrade).and_then(Value::array);
             for part in parts.unwrap_or_else(|| vec![whole]) {
                 let values = columns.iter().map(|key| part.get(key).or_else(|| whole.get(key)));
-                let cells = values.map(|value| value.map(cell).unwrap_or_default());
+                let cells = values.map(|value| value.map_or_default(cell));
                 out += &cells.join(",");
                 out += "\r\n";
             }

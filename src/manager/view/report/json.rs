@@ -209,7 +209,7 @@ impl Report {
 
 /// Writes the goal as a fraction of 1, and whether it was met. Either may be null.
 fn write_verdict(o: &mut Object<'_>, goal: Option<Goal>, verdict: Option<Verdict>) {
-    let goal = goal.map(|goal| Ratio(goal.millionths().into(), 1_000_000)).unwrap_or_default();
+    let goal = goal.map_or_default(|goal| Ratio(goal.millionths().into(), 1_000_000));
     o.f64("goal", goal.fraction()).or_null("goal_met", verdict.and_then(Verdict::is_met));
 }
 

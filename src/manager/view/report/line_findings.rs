@@ -356,7 +356,7 @@ pub(super) fn write_quality(o: &mut Object<'_>, quality: &QualitySummary) {
     o.or_null("p50_us", quality.latency().map(|latency| latency.p50_us))
         .f64("loss", quality.loss().fraction())
         .or_null("gateway_p50_us", gateway.map(|gateway| gateway.p50_us))
-        .f64("gateway_loss", gateway.map(GatewayQuality::loss).unwrap_or_default().fraction());
+        .f64("gateway_loss", gateway.map_or_default(GatewayQuality::loss).fraction());
 }
 
 /// Formats a latency in the one unit that makes the LAN comparable with the line.

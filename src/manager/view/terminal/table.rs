@@ -118,7 +118,7 @@ impl<'s> Table<'s> {
         });
         if self.targets.iter().any(|target| target.certificate.is_some()) {
             self.add("CERT", |target| {
-                target.certificate.map(|it| short_status(it, now)).unwrap_or_default()
+                target.certificate.map_or_default(|it| short_status(it, now))
             });
         }
     }

@@ -31,7 +31,7 @@ use crate::net::http::reply::{JSON, Reply, SVG};
 use crate::net::http::request::{Method, Request, method_not_allowed};
 
 /// How far ahead a silence may start. A later time is most likely in the wrong unit.
-const SILENCE_AHEAD_MAX: Duration = Duration::from_secs(3660 * 86_400);
+const SILENCE_AHEAD_MAX: Duration = Duration::from_hours(3660 * 24);
 /// The width of one character in a badge, in pixels.
 const CHAR_WIDTH: usize = 7;
 /// The margin on each side of a badge's text, in pixels.
@@ -113,7 +113,7 @@ pub fn handle_write(web: &Web, request: &Request) -> Result {
     // This refuses the manager's token if a group has it too.
     web.group_of(request)?;
 
-    let origin = request.from.map(|from| format!("by HTTP from {from}")).unwrap_or_default();
+    let origin = request.from.map_or_default(|from| format!("by HTTP from {from}"));
     let outcome = if request.method == Method::Post {
         create_silence(web, request, origin)
     } else {
@@ -197,7 +197,7 @@ fn lift_silence(web: &Web, request: &Request, origin: &str) -> Result<()> {
 
 /// Renders a target's badge: `web.svg`, `web/uptime.svg` or `web/latency.svg`.
 pub fn badge(view: &View, request: &Request) -> Result {
-    let path = request.path.strip_prefix("/badge/").and_then(|path| path.strip_suffix(".svg"));
+    let path = request.path.strip_circumfix("/badge/", ".svg");
     let path = path.ok_or_else(not_found)?;
     let (name, kind) = path.split_once('/').unwrap_or((path, "state"));
     // On public pages, a target that is named after its address is shown under a pseudonym. Accept

@@ -176,7 +176,7 @@ pub fn format_window(days: u64, age: Duration) -> String {
 /// Formats a time as `03:31 CET`, `Wed 23:31 CET` or `12 Dec 14:02 CET`, using the shortest form
 /// that is unambiguous at `now`. The tooltip shows the full time.
 pub fn time_element(at: Wall, now: Wall, zone: &Zone) -> Html {
-    const WEEKDAY_IS_CLEAR_FOR: Duration = Duration::from_secs(5 * 86_400);
+    const WEEKDAY_IS_CLEAR_FOR: Duration = Duration::from_hours(5 * 24);
 
     let time = zone.local(at);
     let date = time.date();

@@ -22,7 +22,7 @@ const EVENTS_MAX: usize = 6;
 /// Maximum number of different errors that a line names.
 const CAUSES_MAX: usize = 2;
 /// Repetitions of a problem within this time share one line.
-const MERGED_WITHIN: Duration = Duration::from_secs(3600);
+const MERGED_WITHIN: Duration = Duration::from_hours(1);
 
 /// The end of a problem, and how often the same problem ended shortly before.
 struct Ended<'v> {

@@ -294,7 +294,7 @@ fn agent_metrics(agent: &AgentStatus, skipped: Option<u64>) -> Vec<Metric<'stati
     let uplink_down = flag(agent.uplink_down.is_some());
     let trouble = flag(!spool_error.is_empty());
     let rejected = flag(rejected.is_some());
-    let skipped = skipped.map(count).unwrap_or_default();
+    let skipped = skipped.map_or_default(count);
     vec![
         ("tcpmon_agent_connected gauge Whether the agent is connected.", flag(connected)),
         ("tcpmon_agent_muted gauge Whether the agent's group is muted.", flag(agent.is_muted)),
@@ -350,7 +350,7 @@ fn write_addresses(out: &mut Exposition, agents: &[AgentStatus]) {
     for agent in agents {
         let addresses = [agent.line.provider, agent.line.public_address];
         if addresses != [None, None] {
-            let texts = addresses.map(|address| address.map_or(String::new(), |ip| ip.to_string()));
+            let texts = addresses.map(|address| address.map_or_default(|ip| ip.to_string()));
             rows.push((&agent.name, texts));
         }
     }

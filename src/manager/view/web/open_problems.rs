@@ -83,7 +83,7 @@ pub(super) fn write(out: &mut Exposition, problems: &[OpenProblem], fleet: &Flee
     let groups: HashMap<&Name, &Name> =
         fleet.targets.iter().filter_map(|it| Some((&it.name, it.group.as_ref()?))).collect();
     for OpenProblem { kind, target, agent, urgency } in problems {
-        let of_site = agent.as_ref().map(|agent| fleet.groups_of(agent)).unwrap_or_default();
+        let of_site = agent.as_ref().map_or_default(|agent| fleet.groups_of(agent));
         let group = match (target, &of_site[..]) {
             (Some(target), _) => groups.get(target).copied(),
             (None, [only]) => Some(only),

@@ -28,7 +28,7 @@ use crate::net::http::request::{Request, percent_encode};
 use crate::sys::threads::lock;
 
 /// Maximum age of an outage that counts as recent.
-pub const RECENT: Duration = Duration::from_secs(30 * 86_400);
+pub const RECENT: Duration = Duration::from_hours(30 * 24);
 const ENTRIES_MAX: usize = 50;
 
 /// Returns the recent outages of one or all of the view's targets, newest first.

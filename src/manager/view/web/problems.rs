@@ -136,7 +136,7 @@ fn matrix_table(view: &View, matrix: &LocationMatrix<'_>) -> Html {
 fn matrix_row(view: &View, row: &MatrixRow<'_>) -> Html {
     let name = target_link(view, row.target, "marker");
     let cells: Html = row.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
-    let duration = row.since.map(|since| format_elapsed(view.now.since(since))).unwrap_or_default();
+    let duration = row.since.map_or_default(|since| format_elapsed(view.now.since(since)));
     let is_silenced = view.find(row.target.as_str()).is_some_and(|it| it.overall.is_silenced());
     let notes = [row.fault.as_str(), if is_silenced { SILENCED } else { "" }];
     html!(

@@ -222,7 +222,7 @@ fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> [Html; 5] {
     let notes = Vec::from_iter(usual.into_iter().chain(jitter));
     let latency = latency_tile("Latency now", p50_us, &notes.join(", "));
 
-    let share = quality.loss().short_percent().map(Html::text).unwrap_or_default();
+    let share = quality.loss().short_percent().map_or_default(Html::text);
     let note = if quality.is_unconfirmed() {
         "unconfirmed"
     } else if share.is_empty() {
@@ -272,8 +272,7 @@ fn incident_list(view: &View, site: &SiteReport, incidents: &[SiteIncident<'_>])
 /// Formats the latest changes of the site's addresses as entries of a description list.
 fn address_history(view: &View, site: &SiteReport) -> Html {
     let mut lines = Vec::new();
-    for pair in site.address_changes().windows(2).rev().take(ADDRESSES_MAX) {
-        let (before, after) = (pair[0], pair[1]);
+    for [before, after] in site.address_changes().array_windows().rev().take(ADDRESSES_MAX) {
         let mut changes = Vec::new();
         for (label, old, new) in [
             ("public address", before.public, after.public),

@@ -43,7 +43,7 @@ const DOWN_NAMES_MAX: usize = 3;
 const OTHER_NAMES_MAX: usize = 12;
 /// The focus, the pointer and each end of a selection can hold a row.
 const HELD_ROWS_MAX: usize = 4;
-pub const HOUR: Duration = Duration::from_secs(3600);
+pub const HOUR: Duration = Duration::from_hours(1);
 
 /// A target on the current page.
 struct TargetRow<'v> {

@@ -323,7 +323,7 @@ mod tests {
     #[test]
     fn the_scale_grows_with_the_history() {
         for (minutes, bar_s) in [(0, 10), (5, 30), (600, 1_440), (2_699, 5_400), (2_700, 3_600)] {
-            let scale = Scale::new(Duration::from_secs(minutes * 60), Series::Hours);
+            let scale = Scale::new(Duration::from_mins(minutes), Series::Hours);
             assert_eq!(scale.size().0, bar_s * 1_000, "{minutes}");
         }
     }

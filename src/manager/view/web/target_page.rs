@@ -30,7 +30,7 @@ use crate::model::{Name, Trust};
 
 const OUTAGES_MAX: usize = 20;
 /// Less time than this without results may only be the delay of the stored history.
-const UNCOUNTED_MIN: Duration = Duration::from_secs(60);
+const UNCOUNTED_MIN: Duration = Duration::from_mins(1);
 
 /// Renders the page of the target called `name`.
 ///
@@ -232,7 +232,7 @@ fn add_agent_table(page: &mut Page, table: &Table<'_>, status: &TargetStatus<'_>
         // With one agent, the banner has said it all.
         let mut detail = Html::default();
         if status.rows.len() > 1 {
-            let excuse = describe_excuse(view, &agent_status).map(Html::text).unwrap_or_default();
+            let excuse = describe_excuse(view, &agent_status).map_or_default(Html::text);
             detail = Html::join([notes_html(view, &agent_status), excuse], " · ");
         }
         let cells = [html!("From {}", view.site_title(row.agent.as_str())), detail];

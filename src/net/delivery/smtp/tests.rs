@@ -61,7 +61,7 @@ fn submit(client: &Client, scripts: &[&[&str]]) -> (Result<Receipt, DeliveryErro
             is_proxied: client.is_proxied,
             connect: &|| {
                 let stream = TcpStream::connect(addr).map_err(|error| error.to_string())?;
-                let deadline = clock::mono().after(Duration::from_secs(60));
+                let deadline = clock::mono().after(Duration::from_mins(1));
                 Ok(Connection::new(TimedStream::new(stream, deadline)))
             },
         }

@@ -15,7 +15,7 @@ pub(super) fn examine(
     body: &[u8],
     charset: Option<Charset>,
 ) -> Result<(), ContentError> {
-    let mut text = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
+    let mut text = body.trim_prefix(BYTE_ORDER_MARK);
     // JSON is nearly always UTF-8, so the declared character set only matters if it isn't.
     let actual = charset.filter(|_| std::str::from_utf8(text).is_err()).unwrap_or(Charset::Utf8);
     let decoded: String;

@@ -292,8 +292,7 @@ fn http_error(expect: &Expect, response: &[u8]) -> Option<String> {
 /// Returns the message and SQLSTATE of a PostgreSQL ErrorResponse, which may follow
 /// AuthenticationOk.
 fn postgres_error(reply: &[u8]) -> Option<String> {
-    let reply =
-        reply.strip_prefix(crate::net::graceful_close::POSTGRES_AUTHENTICATED).unwrap_or(reply);
+    let reply = reply.trim_prefix(crate::net::graceful_close::POSTGRES_AUTHENTICATED);
     // Skip the message type and length. Each field after them is a type letter and a NUL-terminated
     // string.
     let fields = reply.strip_prefix(b"E\0\0")?.get(2..)?.split(|byte| *byte == 0);

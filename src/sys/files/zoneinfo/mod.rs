@@ -69,7 +69,7 @@ fn read_zone_file(database: &Path, name: &str) -> Result<Zone> {
 
 fn built_in_zone(name: &str) -> Option<Zone> {
     // Older databases have a copy of every zone in this directory.
-    let plain_name = name.strip_prefix("posix/").unwrap_or(name);
+    let plain_name = name.trim_prefix("posix/");
     for line in BUILT_IN_RULES.lines().filter(|line| !line.starts_with('#')) {
         let (rule, zones) = line.split_once(' ')?;
         if zones.split(' ').any(|zone| zone == plain_name) {
@@ -87,7 +87,7 @@ pub fn machine_zone() -> Option<Zone> {
 
 /// Interprets a value of the `TZ` variable: a zone's name, the path of its file, or a POSIX rule.
 fn zone_from_setting(setting: &str) -> Option<Zone> {
-    let setting = setting.strip_prefix(':').unwrap_or(setting);
+    let setting = setting.trim_prefix(':');
     if setting.is_empty() {
         return Some(Zone::default());
     }

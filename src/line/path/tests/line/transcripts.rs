@@ -26,7 +26,7 @@ fn describe_findings(findings: &Findings) -> String {
     }
     if let Some(Doubt { since, family, networks, manager, evidence }) = findings.doubt {
         let manager = if manager { " with the manager" } else { "" };
-        let evidence = evidence.map(|evidence| format!(" ({evidence})")).unwrap_or_default();
+        let evidence = evidence.map_or_default(|evidence| format!(" ({evidence})"));
         let since = seconds(since);
         parts.push(format!("doubt since {since}: {family:?}, {networks} lost{manager}{evidence}"));
     }

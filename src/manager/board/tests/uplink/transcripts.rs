@@ -510,7 +510,7 @@ impl Estate {
         self.board.settle(now, &Muted::always(cause, &patterns));
 
         for event in self.board.events_after(self.last_event) {
-            let times = event.change.as_ref().map_or(String::new(), |change| {
+            let times = event.change.as_ref().map_or_default(|change| {
                 format!(" [{}, {}]", second_of(change.was.since), second_of(change.is.since))
             });
             self.write(second, "log", &format!("{}{times}", event.text));

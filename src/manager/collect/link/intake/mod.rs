@@ -40,7 +40,7 @@ const BATCH_BYTES: usize = 256 * 1024;
 /// host's network works. This is the minimum interval between such notifications.
 const DELIVERY_SPACING: Duration = Duration::from_millis(500);
 /// How long a session over a site's backup line lasts before the agent has to connect again.
-const BACKUP_SESSION: Duration = Duration::from_secs(120);
+const BACKUP_SESSION: Duration = Duration::from_mins(2);
 
 pub(super) struct Intake {
     link: Arc<Link>,
@@ -360,7 +360,7 @@ impl Intake {
             is_first
         });
         self.link.correct_line_settings(&status);
-        self.addresses = status.line.as_ref().map(|line| line.addresses).unwrap_or_default();
+        self.addresses = status.line.as_ref().map_or_default(|line| line.addresses);
         // Never mark records of the agent's current run as lost once we have told it where to
         // resume sending. Doing so would write a gap record that takes up their sequence numbers,
         // and the agent, unaware of the gap, would reuse those numbers for new records.

@@ -182,7 +182,7 @@ fn a_backlog_for_a_day_that_was_archived_without_it_is_not_deleted_unnoticed() {
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_former_customers_records_and_address_go_when_others_of_that_age_have_gone() {
     let _time = time::start(1);
-    let later = END.after(Duration::from_secs(5 * 86_400));
+    let later = END.after(Duration::from_hours(5 * 24));
     time::set_wall_at_zero(later.0 as i64);
     let mut world = World::calm();
     for (_, body) in world.runs[..3].iter_mut().flat_map(|run| &mut run.records) {

@@ -167,8 +167,7 @@ impl World {
         self.fleets
             .iter()
             .rfind(|(from, _)| *from <= at)
-            .map(|(_, fleet)| Arc::clone(fleet))
-            .unwrap_or_default()
+            .map_or_default(|(_, fleet)| Arc::clone(fleet))
     }
 
     pub fn edit(&mut self, at: Wall, edits: &[&str]) {

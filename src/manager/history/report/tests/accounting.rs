@@ -67,7 +67,7 @@ fn write_script(data: &Path, id: u64, agent: &str, from: Wall, script: &str) {
             history.put(at, Body::Clock { boot: boot.clone(), up_ms, detail: ClockDetail::Set });
             let begin = if run_count == 1 { began } else { goes_on };
             for target in TARGETS {
-                history.put(at, begin(target, Duration::from_secs(60)));
+                history.put(at, begin(target, Duration::from_mins(1)));
             }
             history
         });
@@ -343,7 +343,7 @@ fn a_failure_that_one_agent_sees_is_listed_but_the_edge_of_an_outage_is_not() {
     assert_eq!(report.outages.len(), 1);
     let [partial] = &report.partial_outages[..] else { panic!("{:?}", report.partial_outages) };
     assert_eq!((partial.target.as_str(), partial.agent.as_str()), ("nas", "attic"));
-    assert_eq!(partial.span.until.since(partial.span.from), Duration::from_secs(240));
+    assert_eq!(partial.span.until.since(partial.span.from), Duration::from_mins(4));
     assert_eq!(partial.cause.as_ref().map(|cause| cause.why), Some(FailureKind::Refused));
 }
 
@@ -357,7 +357,7 @@ fn csv_rows_have_the_values_of_the_json_report() {
     let rows: Vec<Vec<&str>> = csv.split("\r\n").map(|row| row.split(',').collect()).collect();
     assert_eq!((rows.len(), rows[0][0], rows[2][0]), (4, "name", "\"nas\""));
     for (key, cell) in rows[0].iter().zip(&rows[2]).skip(3) {
-        let value = nas.get(key).map(json::Value::brief).unwrap_or_default();
+        let value = nas.get(key).map_or_default(json::Value::brief);
         assert_eq!(value.replace("null", ""), *cell, "{key}");
     }
     let outage = "\"nas\",\"2026-11-24 11:11:07\",\"2026-11-24 11:15:07\"";

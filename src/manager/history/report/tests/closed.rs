@@ -10,7 +10,7 @@ use crate::model::maintenance::Pattern;
 use crate::sim::{scaled, setting};
 use crate::sys::clock::simulated::SeededRng;
 
-const HOUR: Duration = Duration::from_secs(3_600);
+const HOUR: Duration = Duration::from_hours(1);
 const AGENTS: [&str; 2] = ["attic", "cellar"];
 const ZONES: [&str; 3] = ["UTC", "<+09>-9", "<-05>5"];
 const GOALS: [&str; 3] = ["", r#","goal":99"#, r#","goal":50"#];

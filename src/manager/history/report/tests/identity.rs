@@ -30,7 +30,7 @@ fn fleet_text(targets: &str) -> String {
     let mut entries = Vec::new();
     for target in targets.split(", ").filter(|target| !target.is_empty()) {
         let words: Vec<&str> = target.split(' ').collect();
-        let was = words.get(3).map_or(String::new(), |was| format!(r#","was":"{was}""#));
+        let was = words.get(3).map_or_default(|was| format!(r#","was":"{was}""#));
         let [name, address, group] = [words[0], words[1], words[2]];
         entries
             .push(format!(r#"{{"name":"{name}","address":"{address}","group":"{group}"{was}}}"#));
@@ -45,7 +45,7 @@ fn fleet_text(targets: &str) -> String {
 /// Describes each target as its name, group, probes, and the seconds that it existed and was down.
 fn summary(data: &Path, fleet: &Fleet, group: Option<&str>) -> Vec<String> {
     made::note(data);
-    let part = group.map(|group| Selection::of_group(&made::name(group))).unwrap_or_default();
+    let part = group.map_or_default(|group| Selection::of_group(&made::name(group)));
     let window = Span { from: SINCE, until: NOW };
     let report = run_selected(data, fleet, window, &part);
 

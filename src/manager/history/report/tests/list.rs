@@ -142,7 +142,7 @@ fn a_lost_network_stays_no_outage_when_targets_are_probed_more_often() {
     let fleet = fleet_with_separate_hosts(&names);
     let mut h = history(data.path(), 7, "attic");
     for name in names {
-        h.put(ago(960 * S), began(name, Duration::from_secs(60)));
+        h.put(ago(960 * S), began(name, Duration::from_mins(1)));
     }
     for left in (101..=950).rev() {
         for name in names {

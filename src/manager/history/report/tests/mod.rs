@@ -205,7 +205,7 @@ fn a_result_just_before_the_window_covers_its_start() {
     h.put(ago(1_300 * S), result("web", ago(1_300 * S), true));
     h.put(ago(700 * S), result("web", ago(700 * S), true));
     let mut fleet = fleet();
-    fleet.targets[0].settings.interval = Some(Duration::from_secs(600));
+    fleet.targets[0].settings.interval = Some(Duration::from_mins(10));
     let report = run(data.path(), &fleet, SINCE, NOW).unwrap();
     assert_eq!(row_stats(&report, "web", "attic"), (1, 1, 1_000, 1_000, 1_000));
 }
@@ -221,7 +221,7 @@ fn all_is_observed_although_a_target_was_probed_less_often() {
     h.put(ago(70 * S), began("web", TEN));
     probe(&mut h, 70, 0, true);
     let [mut fleet, mut before] = [fleet(), fleet()];
-    before.targets[0].settings.interval = Some(Duration::from_secs(60));
+    before.targets[0].settings.interval = Some(Duration::from_mins(1));
     fleet.catalogue = before.migrated().updated(&fleet, ago(70 * S));
     let report = run(data.path(), &fleet, SINCE, NOW).unwrap();
     let observed = report.targets[0].all.observed().fraction();

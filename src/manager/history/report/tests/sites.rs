@@ -60,7 +60,7 @@ fn site_outages(report: &Report, site: &str) -> Vec<String> {
     let left = |at: Wall| ((NOW.0 - at.0) / S).to_string();
     let mut texts = Vec::new();
     for outage in &site.outages {
-        let until = site.end_of(outage).map(left).unwrap_or_default();
+        let until = site.end_of(outage).map_or_default(left);
         texts.push(format!("{} {}-{until}", outage.cause, left(outage.from)));
     }
     texts
@@ -254,7 +254,7 @@ fn a_site_has_only_the_outages_from_its_time_in_the_group_or_the_fleet() {
         (Some("acme"), &["line 900-800"][..]),
         (Some("bolt"), &["host 500-450"][..]),
     ] {
-        let part = group.map(|group| Selection::of_group(&made::name(group))).unwrap_or_default();
+        let part = group.map_or_default(|group| Selection::of_group(&made::name(group)));
         let report = run_selected(data.path(), &fleet, Span { from: SINCE, until: NOW }, &part);
         assert_eq!(site_outages(&report, "attic"), expected, "{group:?}");
     }

@@ -255,7 +255,7 @@ fn row_updater<'w, C: ResultAccumulator>(
             let at = at.min(now);
             let is_failed_try = answered_us.is_none() && target.is_on_trial_at(at);
             if scope.window.contains(at) && !archived.contains(at) && !is_failed_try {
-                let loss = packets.map(|_| row.timeline.loss().last_share()).unwrap_or_default();
+                let loss = packets.map_or_default(|_| row.timeline.loss().last_share());
                 let group = target.group_at(at);
                 let is_excluded = scoped.excluded.contains(at);
                 if let Some(counts) = row.recorded_counts(at, group, is_excluded) {

@@ -91,7 +91,7 @@ impl SavedLine {
         for span in from_saved(&self.degraded) {
             let during =
                 self.losses.iter().filter(|it| it.from < span.until && span.from < it.until);
-            let place = during.clone().next().map(|loss| loss.place).unwrap_or_default();
+            let place = during.clone().next().map_or_default(|loss| loss.place);
             let loss = during.map(|loss| Ratio(loss.lost_ms, loss.measured_ms)).sum();
             periods.push(DegradedPeriod::of_heavy_loss(span, place, loss, span.until));
         }

@@ -51,7 +51,7 @@ impl Report {
             include_str!("report.html"),
             style = Html::literal(STYLE),
             navigation = navigation,
-            kind = name.map(|_| element("p class=\"kind\"", kind)).unwrap_or_default(),
+            kind = name.map_or_default(|_| element("p class=\"kind\"", kind)),
             heading = name.unwrap_or(kind),
             period = self.period_title(),
             exact_period = self.describe_period(),

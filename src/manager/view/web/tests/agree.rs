@@ -12,7 +12,7 @@ use crate::model::record::TargetSummary;
 use crate::model::stats::percent;
 use crate::model::{Id, PathEvidence, PathFault, PathState};
 
-const DAY: Duration = Duration::from_secs(86_400);
+const DAY: Duration = Duration::from_hours(24);
 
 const FLEET: &str = r#"{
     "agents":[{"name":"attic","address":"127.0.0.1:1","anchors":["gateway"]},
@@ -110,8 +110,7 @@ fn check(core: &Arc<Core>, trends: &Arc<Trends>) {
                 uptime.known_ms, uptime.down_ms
             );
             assert_eq!(said, due, "{name} {window}");
-            let group =
-                target.group.as_ref().map_or(String::new(), |group| format!(",group=\"{group}\""));
+            let group = target.group.as_ref().map_or_default(|group| format!(",group=\"{group}\""));
             let labels = format!("{{target=\"{name}\"{group},window=\"{window}\"}} ");
             let metric = between(&metrics, &format!("tcpmon_target_uptime_ratio{labels}"), "\n");
             assert_eq!(metric, fraction.to_string(), "{name} {window}");

@@ -73,7 +73,7 @@ pub(super) fn after_an_hour(data: &Path) -> Arc<Web> {
     }
     runs.iter_mut().for_each(made::Writing::store);
     made::note(data);
-    time::set_mono(Mono::default().after(Duration::from_secs(3_600)));
+    time::set_mono(Mono::default().after(Duration::from_hours(1)));
     let access = Access::of_test_with_login(data.join("token"));
     Arc::new(Web::new(&core, Trends::of(&core), access.into()))
 }

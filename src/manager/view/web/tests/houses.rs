@@ -132,7 +132,7 @@ fn parse_pattern(text: &str) -> Pattern {
 
 fn silence(pattern: &str, until_up: bool) -> SilenceRequest {
     let targets = vec![parse_pattern(pattern)];
-    let until = NOW.after(Duration::from_secs(3_600));
+    let until = NOW.after(Duration::from_hours(1));
     SilenceRequest::Silence(NewSilence {
         targets,
         from: None,

@@ -125,7 +125,7 @@ fn only_a_certificate_with_an_open_warning_is_amber_and_in_the_banner() {
         let mut body = result("t1", ago(S), true);
         let Body::Result(sample) = &mut body else { unreachable!() };
         let certificate = Some(Certificate {
-            until: NOW.after(Duration::from_secs(900 * 86_400)),
+            until: NOW.after(Duration::from_hours(900 * 24)),
             from: None,
             issuer: String::new(),
             flaw: None,
