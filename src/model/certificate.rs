@@ -121,7 +121,7 @@ words! {
         /// The certificate names a known issuer, but its signature does not match that issuer's
         /// public key.
         OtherKey = "other-key",
-        /// The chain leads to a CA that is not in the trust store.
+        /// The chain is sound, but leads to a CA that is not in the trust store.
         UnknownAuthority = "unknown-authority",
         /// The issuer was not found: either an intermediate is missing or the CA is unknown.
         Incomplete = "incomplete",

@@ -50,7 +50,7 @@ impl Connection {
             certificate: Vec::new(),
             offer: Offer::Usable,
             offers_http: false,
-            ca_store: CaStore::Configured,
+            ca_store: CaStore::WithSystem,
             is_offer_refused: false,
             tls: None,
         }
@@ -201,7 +201,7 @@ pub fn evaluate_delivery_tls(
     let trust = certificate.filter(|it| it.flaw.is_none()).and_then(|it| it.trust);
     if rule == CertRule::Trusted
         && trust >= Some(Trust::UnknownAuthority)
-        && let Some(cause) = CaStore::Configured.describe_override()
+        && let Some(cause) = CaStore::WithSystem.describe_override()
     {
         failure.text += &format!("; {cause}");
     }

@@ -7,7 +7,7 @@ use std::time::SystemTime;
 
 use crate::base::crypto::sha256;
 use crate::model::Trust;
-use crate::net::tls::{CertPath, Chain};
+use crate::net::tls::{CertPath, Chain, is_authority};
 use crate::sys::files::ca_store::{CaStore, load_ca_certificates};
 use crate::sys::threads::lock;
 
@@ -46,7 +46,7 @@ impl Cache {
 /// Returns the best path from a server's certificate to a CA in `store`.
 ///
 /// The result is cached until the CA files change. Its trust is `NoAuthorities` if the trust store
-/// is missing, empty or unreadable.
+/// is missing or unreadable, or has no CA.
 pub fn best_path(chain: &Chain<'_>, store: CaStore) -> CertPath {
     let cache = &CACHES[store as usize];
     let digest = sha256(&chain.bytes().flat_map(sha256).collect::<Vec<_>>());
@@ -61,14 +61,15 @@ pub fn best_path(chain: &Chain<'_>, store: CaStore) -> CertPath {
     let roots = store.registry_roots();
     let mut is_empty = roots.is_empty();
     let mut issuers = load_ca_certificates(&files, |certificate| {
-        is_empty = false;
+        // On a host without CAs, the system's directory may still hold its own server's certificate.
+        is_empty = is_empty && store == CaStore::WithSystem && !is_authority(certificate);
         chain.may_be_from(certificate)
     });
     if let Ok(issuers) = &mut issuers {
         issuers.extend(roots.iter().filter(|root| chain.may_be_from(root)).cloned());
     }
     let mut path = chain.path(issuers.as_deref().unwrap_or_default());
-    if is_empty || issuers.is_err() {
+    if (is_empty && path.trust != Trust::Trusted) || issuers.is_err() {
         path.trust = Trust::NoAuthorities;
     }
 

@@ -166,7 +166,10 @@ fn udp_failure(target: &Target, addr: SocketAddr, error: &io::Error) -> Result<F
 fn find_problem(check: &DnsCheck, query: &Query, reply: Reply, message: &[u8]) -> Option<String> {
     let code = reply.code;
     if !check.is_named {
-        return (code == ResponseCode::SERVFAIL).then(|| code.to_string());
+        // An authoritative server refuses other zones, but a resolver that refuses is of no use.
+        let is_broken = code == ResponseCode::SERVFAIL
+            || (code == ResponseCode::REFUSED && reply.offers_recursion);
+        return is_broken.then(|| code.to_string());
     }
     let answers = query.parse_answers(message);
     if code != ResponseCode::NOERROR {
@@ -202,16 +205,17 @@ mod tests {
     use crate::model::{CheckKind, TargetAddress};
 
     #[test]
-    fn a_query_without_a_name_fails_only_with_servfail() {
+    fn a_query_without_a_name_fails_with_servfail_or_a_resolvers_refusal() {
         let address: TargetAddress = "dns://h:53".parse().unwrap();
         let CheckKind::Dns(check) = address.kind else { panic!("no DNS check") };
         let query = Query::new(7, &check.name, check.record_type).unwrap();
-        for code in 0..=5 {
-            // The header of a reply, and the question for the root's name servers.
-            let message = [0, 7, 0x80, code, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 1];
-            let reply = query.parse_reply(&message).unwrap();
-            let problem = find_problem(&check, &query, reply, &message);
-            assert_eq!(problem.as_deref(), (code == 2).then_some("SERVFAIL"));
+        for (recursion, expected) in [(0, &["SERVFAIL"][..]), (0x80, &["SERVFAIL", "REFUSED"])] {
+            let problems = (0..=5).filter_map(|code| {
+                // The header of a reply, and the question for the root's name servers.
+                let message = [0, 7, 0x80, recursion | code, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 1];
+                find_problem(&check, &query, query.parse_reply(&message).unwrap(), &message)
+            });
+            assert_eq!(problems.collect::<Vec<_>>(), expected);
         }
     }
 }

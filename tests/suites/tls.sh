@@ -1,5 +1,5 @@
 #!/bin/sh
-# Probes TLS servers of OpenSSL and nginx, and sends alerts to four that differ in their certificates
+# Probes TLS servers of OpenSSL and nginx, and sends alerts to five that differ in their certificates
 # Needs: openssl nginx-light python3 jq
 set -eu
 
@@ -7,7 +7,7 @@ cd "$(dirname "$0")/../.."
 release=$(make -s programs)
 port=22000 targets=
 . tests/rig.sh
-begin tls openssl nginx python3 jq
+begin tls root unshare openssl nginx python3 jq
 
 # certificate NAME ISSUER DAYS HOST KEY...: makes a certificate that ISSUER signs. If ISSUER is NAME, it signs
 # itself.
@@ -64,6 +64,7 @@ target() {
     certificate hook-good root 90 localhost rsa:2048
     certificate hook-old root -1 localhost rsa:2048
     certificate hook-self hook-self 90 localhost rsa:2048
+    certificate hook-system stranger 90 localhost rsa:2048
     certificate hook-foreign stranger 90 localhost rsa:2048
     mkdir "$dir/fake"
     (dir=$dir/fake && certificate root root 90 ca rsa:2048 && certificate forged root 90 www.example.org rsa:2048)
@@ -130,21 +131,27 @@ while IFS='|' read -r port words expected; do
     check_equal "$words" "$read|$read|$(has "script-$port" .ok)|$(has "trusted-$port" .ok)" "$expected"
 done <"$dir/expected"
 
-# hook NAME MESSAGES TEXT: sends a test alert to a server with this certificate. Checks how many messages it gets, and
-# that the command prints the text.
+# hook NAME MESSAGES TEXT [VARIABLE=VALUE]: sends a test alert to a server with this certificate. Checks how many messages
+# it gets, and that the command prints the text.
 hook() {
     start_webhook "$1" 127.0.0.1:0 "$dir/$1.crt" "$dir/$1.key"
     address=$(address_of "$1")
     echo "{\"targets\":[],\"alerts\":[{\"name\":\"$1\",\"webhook\":\"https://localhost:${address#*:}/x\"}]}" >"$dir/$1.json"
-    SSL_CERT_DIR= SSL_CERT_FILE=$dir/root.crt "$release/tcpmon-manager" alert test "$1" --config "$dir/$1.json" >"$dir/said" 2>&1 || :
+    # shellcheck disable=SC2016
+    unshare --mount sh -c 'mount --bind "$0" /etc/ssl/certs && exec "$@"' "$dir/system" \
+        env -u SSL_CERT_DIR SSL_CERT_FILE="$dir/root.crt" ${4:+"$4"} "$release/tcpmon-manager" alert test "$1" --config "$dir/$1.json" >"$dir/said" 2>&1 || :
     cat "$dir/said"
     check "$1: $3" grep -F "$3" "$dir/said"
     check_equal "$1: messages" "$(messages "$1" length)" "$2"
 }
+# The command's system has a directory with one authority, and no bundle.
+mkdir "$dir/system"
+cp "$dir/stranger.crt" "$dir/system/0.0"
+hook hook-system 1 'delivered in'
 hook hook-good 1 'delivered in'
 hook hook-old 0 'its certificate has expired'
 hook hook-self 0 'its certificate is self-signed'
-hook hook-foreign 0 'does not know the CA; SSL_CERT_FILE replaces'
+hook hook-foreign 0 'does not know the CA; SSL_CERT_DIR replaces' SSL_CERT_DIR=
 # KEEP=DIR keeps the files of this run there.
 [ -z "${KEEP:-}" ] || cp -r "$dir" "$KEEP"
 summary

@@ -25,6 +25,7 @@ const FLAG_REPLY: u16 = 0x8000;
 const OPCODE_MASK: u16 = 0x7800;
 const FLAG_TRUNCATED: u16 = 0x0200;
 const FLAG_RECURSION_DESIRED: u16 = 0x0100;
+const FLAG_RECURSION_AVAILABLE: u16 = 0x0080;
 const RESPONSE_CODE_MASK: u16 = 0x000f;
 
 /// The response code (RCODE) of a reply. It is displayed as its usual mnemonic.
@@ -35,6 +36,7 @@ impl ResponseCode {
     pub const NOERROR: ResponseCode = ResponseCode(0);
     pub const SERVFAIL: ResponseCode = ResponseCode(2);
     pub const NXDOMAIN: ResponseCode = ResponseCode(3);
+    pub const REFUSED: ResponseCode = ResponseCode(5);
 }
 
 impl fmt::Display for ResponseCode {
@@ -62,6 +64,8 @@ pub struct Reply {
     pub answer_count: u16,
     /// Whether the server left out records that did not fit into a datagram.
     pub is_truncated: bool,
+    /// Whether the server is a resolver, which looks up names outside its own zones.
+    pub offers_recursion: bool,
 }
 
 impl Query {
@@ -122,7 +126,12 @@ impl Query {
             1 => self.is_repeated_in(body),
             _ => false,
         };
-        matches_question.then(|| Reply { code, answer_count: read_u16(header, 6), is_truncated })
+        matches_question.then(|| Reply {
+            code,
+            answer_count: read_u16(header, 6),
+            is_truncated,
+            offers_recursion: flags & FLAG_RECURSION_AVAILABLE != 0,
+        })
     }
 
     /// Returns the records in `message` that answer this query, or `None` if the answer section is

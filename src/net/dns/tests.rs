@@ -33,7 +33,12 @@ fn names_beyond_the_limits_are_not_encoded() {
 
 #[test]
 fn a_reply_must_match_the_query() {
-    let expected = Reply { code: ResponseCode::NOERROR, answer_count: 1, is_truncated: false };
+    let expected = Reply {
+        code: ResponseCode::NOERROR,
+        answer_count: 1,
+        is_truncated: false,
+        offers_recursion: true,
+    };
     assert_eq!(query().parse_reply(REPLY), Some(expected));
     for (field, offset, byte) in [
         ("id", 1, 0x35),

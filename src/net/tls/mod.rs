@@ -27,6 +27,7 @@ mod x509;
 pub use hello::{Client, Offer};
 pub use names::{is_issued_for, labels};
 pub use path::{CertPath, Chain};
+pub use path_rules::is_authority;
 pub use refusal::is_refusal;
 pub use session::TlsSession;
 

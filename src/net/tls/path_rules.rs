@@ -27,8 +27,8 @@ const SIGNS_CERTIFICATES: u8 = 4;
 /// The `digitalSignature`, `keyEncipherment` and `keyAgreement` bits of the key usage extension.
 const HANDSHAKE_USAGES: u8 = 0x80 | 0x20 | 8;
 
-/// Returns the first certificate rule that `path` violates, if any. The path runs from the leaf to
-/// a trusted certificate.
+/// Returns the first certificate rule that `path` violates, if any. The path runs from the leaf
+/// towards its root.
 pub fn first_violation(path: &[X509<'_>]) -> Option<Trust> {
     // A path of one certificate means that the leaf itself is in the trust store.
     let is_pinned = path.len() == 1;
@@ -53,6 +53,11 @@ pub fn first_violation(path: &[X509<'_>]) -> Option<Trust> {
         }
     }
     None
+}
+
+/// Returns whether a certificate in DER is that of a CA.
+pub fn is_authority(der: &[u8]) -> bool {
+    X509::read(der).is_some_and(|certificate| may_sign(&certificate, 0))
 }
 
 fn extension<'a>(certificate: &X509<'a>, number: u8) -> Option<&'a [u8]> {

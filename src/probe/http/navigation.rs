@@ -144,8 +144,7 @@ impl<'a> Navigation<'a> {
         let path = &*self.url().target;
         let sends_credentials = self.target.sends_credentials()
             && (self.may_send_secrets() || self.has_body() || self.check.redact(path) != path);
-        let risks_credentials = sends_credentials && !self.endpoint().host.is_local();
-        Stakes { is_website: self.is_website, risks_credentials }
+        Stakes { is_website: self.is_website, sends_credentials }
     }
 
     /// Returns the host and port to connect to for the current URL.
@@ -745,12 +744,11 @@ mod tests {
                 true,
             ),
             ("shop.example:80", "", "https://shop.example/", false),
-            ("nas.lan:80", r#""user": "me""#, "https://nas.lan/", false),
         ] {
             let target = target(address, "", options);
             let mut navigation = Navigation::new(&target, check_of(&target));
             assert_eq!(redirect(&mut navigation, 302, location), Next::Follow);
-            assert_eq!(navigation.stakes().risks_credentials, expected, "{options} {location}");
+            assert_eq!(navigation.stakes().sends_credentials, expected, "{options} {location}");
         }
     }
 

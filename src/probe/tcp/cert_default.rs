@@ -5,16 +5,18 @@
 //!
 //! 1. A website needs a certificate that curl accepts.
 //! 2. Any server fails if the certificate that a trusted issuer made for its name has expired.
-//! 3. Credentials go only to a verified server or a local host.
+//! 3. Credentials go only to a verified server or a local device.
 //!
-//! What the agent can't judge, such as a certificate that isn't valid yet by its own clock, counts
-//! only for the third rule.
+//! What the agent can't judge counts only for the third rule. That includes a certificate that isn't
+//! valid yet by its own clock, and an unknown CA on a system that may lack public ones.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
-use crate::base::units::AddressScope;
+use crate::base::units::{AddressScope, Cidr, Host};
 use crate::model::{Certificate, CheckKind, Failure, FailureKind, Flaw, Target, Trust};
+use crate::net::position::is_nearby;
 use crate::net::resolve::Resolver;
+use crate::net::stream::TimedStream;
 use crate::sys::files::ca_store::CaStore;
 
 /// Returns whether `target` is an HTTP check of a name that isn't local, and has only public
@@ -27,12 +29,23 @@ pub fn is_website(resolver: &Resolver, target: &Target, connected: Option<&Socke
         && resolver.cached(&target.address).is_some_and(|addrs| addrs.iter().all(is_public))
 }
 
+/// Returns whether `stream` leads to a device in a private network or in the agent's own, as the name
+/// `host` promises. Outside its network, a name such as `nas.fritz.box` may resolve to a stranger.
+pub fn is_local_device(host: &Host, stream: &TimedStream) -> bool {
+    host.is_local() && stream.local().zip(stream.peer()).is_some_and(is_local_route)
+}
+
+fn is_local_route((local, peer): (IpAddr, IpAddr)) -> bool {
+    // Routes are known only on Linux, but everywhere, the IPv6 addresses of a LAN share 64 bits.
+    let shares_prefix = local.to_canonical().is_ipv6() && Cidr::new(local, 64).contains(peer);
+    !AddressScope::is_public(peer) || shares_prefix || is_nearby(local, peer)
+}
+
 /// What depends on the certificate of one connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Stakes {
     pub is_website: bool,
-    /// Whether credentials will be sent to a host that isn't local.
-    pub risks_credentials: bool,
+    pub sends_credentials: bool,
 }
 
 impl Stakes {
@@ -40,10 +53,31 @@ impl Stakes {
     pub fn of(resolver: &Resolver, target: &Target, connected: Option<&SocketAddr>) -> Stakes {
         Stakes {
             is_website: is_website(resolver, target, connected),
-            risks_credentials: target.sends_credentials() && !target.address.host.is_local(),
+            sends_credentials: target.sends_credentials(),
         }
     }
 
+    /// Returns the rules for the server named `host`, to which `stream` is connected.
+    pub fn rules_for(self, host: &Host, stream: &TimedStream) -> DefaultRules {
+        DefaultRules {
+            is_website: self.is_website,
+            risks_credentials: self.sends_credentials && !is_local_device(host, stream),
+            may_lack_roots: CaStore::WithSystem.may_lack_public_roots(),
+        }
+    }
+}
+
+/// The rules for the certificate of one server.
+#[derive(Debug, Clone, Copy)]
+pub struct DefaultRules {
+    is_website: bool,
+    /// Whether credentials will be sent to a server that is no local device.
+    risks_credentials: bool,
+    /// Whether an unknown CA may be a public one that this host lacks.
+    may_lack_roots: bool,
+}
+
+impl DefaultRules {
     /// Returns whether the server must prove that it holds its certificate's key.
     pub fn needs_proof(self) -> bool {
         self.is_website || self.risks_credentials
@@ -58,7 +92,7 @@ impl Stakes {
         let has_lapsed = certificate.flaw == Some(Flaw::Expired)
             && certificate.trust == Some(Trust::Trusted)
             && is_for_host;
-        match fault(certificate, is_for_host) {
+        match self.fault(certificate, is_for_host) {
             Some(fault) if self.is_website || has_lapsed => {
                 let remedies = remedies("cert=warn accepts it", certificate.trust);
                 let text = format!("its certificate {fault} ({remedies})");
@@ -76,7 +110,7 @@ impl Stakes {
     ) -> Result<(), Failure> {
         let trust = certificate.and_then(|certificate| certificate.trust);
         let doubt = certificate.map_or(Some("can't be read"), |certificate| {
-            fault(certificate, is_for_host)
+            self.fault(certificate, is_for_host)
                 .or(certificate.flaw.map(Flaw::description))
                 .or(trust.filter(|trust| *trust != Trust::Trusted).map(Trust::description))
         });
@@ -86,15 +120,17 @@ impl Stakes {
             format!("no credentials were sent, because its certificate {doubt} ({remedies})");
         Err(Failure { why: FailureKind::Unsupported, text })
     }
-}
 
-/// Describes why curl would refuse the certificate, if the agent can tell that it would.
-fn fault(certificate: &Certificate, is_for_host: bool) -> Option<&'static str> {
-    if certificate.flaw == Some(Flaw::Expired) {
-        return Some(Flaw::Expired.description());
+    /// Describes why curl would refuse the certificate, if the agent can tell that it would.
+    fn fault(self, certificate: &Certificate, is_for_host: bool) -> Option<&'static str> {
+        if certificate.flaw == Some(Flaw::Expired) {
+            return Some(Flaw::Expired.description());
+        }
+        let is_excused = |trust: &Trust| self.may_lack_roots && *trust == Trust::UnknownAuthority;
+        let distrust = certificate.distrust().filter(|trust| !is_excused(trust));
+        let other_name = (!is_for_host).then_some(Flaw::OtherName.description());
+        distrust.map(Trust::description).or(other_name)
     }
-    let other_name = (!is_for_host).then_some(Flaw::OtherName.description());
-    certificate.distrust().map(Trust::description).or(other_name)
 }
 
 /// Adds any variable that hides the system's CAs to `remedy`, if no CA was found.
@@ -108,6 +144,8 @@ fn remedies(remedy: &str, trust: Option<Trust>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::net::{TcpListener, TcpStream};
+
     use super::*;
     use crate::fleet::{KeyRule, parse_fleet};
     use crate::model::Wall;
@@ -115,8 +153,8 @@ mod tests {
 
     const TOKEN: &str = r#""script": {"preset": "https", "headers": {"X-Api-Key": "k"}}"#;
 
-    /// Returns the stakes of a target with this host and these keys.
-    fn stakes(host: &str, keys: &str) -> Stakes {
+    /// Returns the rules for a target with this host and these keys, whose server is on this host.
+    fn rules(host: &str, keys: &str) -> DefaultRules {
         let text = format!(r#"{{"targets": [{{"name": "t", "address": "{host}:443", {keys}}}]}}"#);
         let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
         let target = fleet.resolved_in(&fleet.targets[0], &|_| Some("k".to_string()));
@@ -130,13 +168,26 @@ mod tests {
         });
         let deadline = clock::mono().after(std::time::Duration::from_mins(10));
         let addrs = resolver.resolve(&target.address, deadline).unwrap();
-        Stakes::of(&resolver, &target, target.address.literal().is_none().then_some(&addrs[0]))
+        let connected = target.address.literal().is_none().then_some(&addrs[0]);
+        let server = TcpListener::bind("127.0.0.1:0").unwrap();
+        let stream = TcpStream::connect(server.local_addr().unwrap()).unwrap();
+        let rules = Stakes::of(&resolver, &target, connected)
+            .rules_for(&target.address.host, &TimedStream::new(stream, deadline));
+        DefaultRules { may_lack_roots: false, ..rules }
     }
 
     /// Returns `u`, `d` or `?` for up, down or unknown.
-    fn state(stakes: Stakes, certificate: &Certificate, is_for_host: bool) -> char {
-        let verdict = stakes.check_validity(certificate, is_for_host);
-        let Err(failure) = verdict.and(stakes.check_identity(Some(certificate), is_for_host))
+    fn state(rules: DefaultRules, flaw: Option<Flaw>, trust: Trust, is_for_host: bool) -> char {
+        let certificate = Certificate {
+            until: Wall(0),
+            from: None,
+            issuer: String::new(),
+            flaw,
+            trust: Some(trust),
+            redirect: None,
+        };
+        let verdict = rules.check_validity(&certificate, is_for_host);
+        let Err(failure) = verdict.and(rules.check_identity(Some(&certificate), is_for_host))
         else {
             return 'u';
         };
@@ -189,20 +240,46 @@ mod tests {
             (Some(NotYet), SelfSigned, true, "ddu?"),
             (Some(Expired), NoAuthorities, true, "ddu?"),
         ] {
-            let certificate = Certificate {
-                until: Wall(0),
-                from: None,
-                issuer: String::new(),
-                flaw,
-                trust: Some(trust),
-                redirect: None,
-            };
             for (targets, expected) in columns.into_iter().zip(expected.chars()) {
                 for (host, keys) in targets {
-                    let found = state(stakes(host, keys), &certificate, is_for_host);
+                    let found = state(rules(host, keys), flaw, trust, is_for_host);
                     assert_eq!(found, expected, "{flaw:?} {trust} {is_for_host}: {host} {keys}");
                 }
             }
+        }
+    }
+
+    #[test]
+    fn a_system_that_lacks_roots_excuses_only_an_unknown_authority() {
+        use Trust::*;
+        for (flaw, trust, is_for_host, expected) in [
+            (None, UnknownAuthority, true, "u?"),
+            (None, UnknownAuthority, false, "dd"),
+            (Some(Flaw::Expired), UnknownAuthority, true, "dd"),
+            (None, SelfSigned, true, "dd"),
+            (None, Incomplete, true, "dd"),
+            (None, NotAuthority, true, "dd"),
+        ] {
+            let found = [r#""script": "https""#, TOKEN].map(|keys| {
+                let rules = DefaultRules { may_lack_roots: true, ..rules("shop.example", keys) };
+                state(rules, flaw, trust, is_for_host)
+            });
+            assert_eq!(String::from_iter(found), expected, "{flaw:?} {trust} {is_for_host}");
+        }
+    }
+
+    #[test]
+    fn a_public_address_is_local_only_in_the_agents_own_network() {
+        for (local, peer, expected) in [
+            ("192.168.1.5", "10.8.0.7", true),
+            ("192.168.1.5", "203.0.113.7", false),
+            ("::ffff:192.168.1.5", "::ffff:203.0.113.7", false),
+            ("203.0.113.7", "203.0.113.7", true),
+            ("2001:db8:1::5", "2001:db8:1::7", true),
+            ("2001:db8:1::5", "2001:db8:1:1::7", false),
+        ] {
+            let ends = (local.parse().unwrap(), peer.parse().unwrap());
+            assert_eq!(is_local_route(ends), expected, "{peer}");
         }
     }
 
@@ -219,9 +296,9 @@ mod tests {
             (r#"{"preset": "https", "request_body": "token=k"}"#, false),
             (r#"[{"send": "AUTH TLS\r\n"}, {"tls": ""}, {"send": "PING\r\n"}]"#, false),
         ] {
-            let stakes = stakes("inside.example.org", &format!(r#""script": {script}"#));
-            assert_eq!(stakes.risks_credentials, is_credential, "{script}");
-            assert_eq!(stakes.check_identity(None, false).is_err(), is_credential, "{script}");
+            let rules = rules("inside.example.org", &format!(r#""script": {script}"#));
+            assert_eq!(rules.risks_credentials, is_credential, "{script}");
+            assert_eq!(rules.check_identity(None, false).is_err(), is_credential, "{script}");
         }
     }
 }

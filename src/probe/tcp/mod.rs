@@ -32,7 +32,7 @@ use crate::net::tls::{Offer, is_issued_for};
 use crate::probe::tcp::script_runner::{RunnerStep, ScriptError, ScriptRunner};
 use crate::sys::clock;
 use crate::sys::files::ca_store::CaStore;
-use cert_default::Stakes;
+use cert_default::{DefaultRules, Stakes};
 use open_connection::close_unused;
 
 /// The connect timeout for a target that runs a script and uses the default `SCRIPT_TIMEOUT`. It is
@@ -317,11 +317,13 @@ fn run_script(
             RunnerStep::Send(bytes) => send(connection, &mut runner, bytes)?,
             RunnerStep::Tls(step) => {
                 let began = clock::mono();
-                let stakes = (step.cert.is_none() && target.has_client_defaults).then(|| {
+                let defaults = (step.cert.is_none() && target.has_client_defaults).then(|| {
                     let connected = sample.addr.as_deref();
-                    probe.stakes.unwrap_or_else(|| Stakes::of(resolver, target, connected))
+                    let stakes =
+                        probe.stakes.unwrap_or_else(|| Stakes::of(resolver, target, connected));
+                    stakes.rules_for(&target.address.host, &connection.stream)
                 });
-                let (details, handshake) = start_tls(connection, target, step, stakes);
+                let (details, handshake) = start_tls(connection, target, step, defaults);
                 established = clock::mono();
                 sample.phases.tls = Some(micros(established.since(began)));
                 sample.tls = details.map(Box::new);
@@ -334,8 +336,8 @@ fn run_script(
                 let details = sample.tls.as_deref();
                 let certificate = details.and_then(|details| details.certificate.as_ref());
                 let is_for_host = is_issued_for(&connection.certificate, &site_name(target, step));
-                if let Some((stakes, certificate)) = stakes.zip(certificate) {
-                    stakes.check_validity(certificate, is_for_host)?;
+                if let Some((defaults, certificate)) = defaults.zip(certificate) {
+                    defaults.check_validity(certificate, is_for_host)?;
                 }
                 let rule = step.cert.unwrap_or(CertRule::Warn);
                 if let Err(mut failure) = evaluate_tls(details, handshake, rule, is_last) {
@@ -348,8 +350,8 @@ fn run_script(
                     }
                     return Err(failure.into());
                 }
-                if let Some(stakes) = stakes {
-                    stakes.check_identity(certificate, is_for_host)?;
+                if let Some(defaults) = defaults {
+                    defaults.check_identity(certificate, is_for_host)?;
                 }
             }
             RunnerStep::Read { until } => {
@@ -365,17 +367,18 @@ fn run_script(
     Ok(())
 }
 
-/// Carries out the handshake of a TLS step. `stakes` is `None` unless the default rules apply.
+/// Carries out the handshake of a TLS step. `defaults` is `None` if the step has its own rule.
 fn start_tls(
     connection: &mut Connection,
     target: &Target,
     step: &StartTls,
-    stakes: Option<Stakes>,
+    defaults: Option<DefaultRules>,
 ) -> (Option<Tls>, io::Result<()>) {
     if step.cert != Some(CertRule::Trusted) {
-        connection.ca_store = CaStore::WithSystem;
-        connection.start_tls(&step.host, stakes.is_some_and(Stakes::needs_proof))
-    } else if target.address.literal().is_some() {
+        return connection.start_tls(&step.host, defaults.is_some_and(DefaultRules::needs_proof));
+    }
+    connection.ca_store = CaStore::Configured;
+    if target.address.literal().is_some() {
         connection.start_tls(&site_name(target, step), true)
     } else {
         connection.start_tls(&step.host, true)

@@ -13,9 +13,9 @@ use std::time::SystemTime;
 use super::windows_roots;
 use crate::base::crypto::base64_decode;
 
-/// The CA bundle paths of common Unix systems. The first one that exists is used. They are ignored
-/// on Windows, where any user can create `C:\etc`.
-const CA_BUNDLES: [&str; 8] = [
+/// Where common Unix systems keep their CAs. The first path that exists is used. They are ignored on
+/// Windows, where any user can create `C:\etc`.
+const SYSTEM_PATHS: [&str; 9] = [
     // Debian, Alpine, Arch and OpenWrt.
     "/etc/ssl/certs/ca-certificates.crt",
     // Fedora and derivatives.
@@ -31,6 +31,8 @@ const CA_BUNDLES: [&str; 8] = [
     "/etc/openssl/certs/ca-certificates.crt",
     // DragonFly.
     "/usr/local/share/certs/ca-root-nss.crt",
+    // FreeBSD before 15 has no bundle, but a file for each CA.
+    "/etc/ssl/certs",
 ];
 /// Maximum number of bytes read from each file.
 const FILE_BYTES_MAX: u64 = 8 << 20;
@@ -41,7 +43,7 @@ static WINDOWS_ROOTS: LazyLock<Vec<Vec<u8>>> = LazyLock::new(windows_roots::load
 /// Which CAs are trusted if `SSL_CERT_FILE` or `SSL_CERT_DIR` is set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CaStore {
-    /// Only those that the variables name.
+    /// Only those that the variables name. This is for checks with `"cert": "trusted"`.
     Configured,
     /// Also the system's, unless `SSL_CERT_DIR` is set, even to nothing. This is what curl does.
     WithSystem,
@@ -49,8 +51,15 @@ pub enum CaStore {
 
 impl CaStore {
     fn includes_system(self) -> bool {
-        overriding_variable().is_none()
-            || (self == CaStore::WithSystem && env::var_os("SSL_CERT_DIR").is_none())
+        let is_configured =
+            non_empty_var("SSL_CERT_FILE").or(non_empty_var("SSL_CERT_DIR")).is_some();
+        !is_configured || (self == CaStore::WithSystem && env::var_os("SSL_CERT_DIR").is_none())
+    }
+
+    /// Returns whether the store may lack CAs that this host's browsers trust. Windows downloads its
+    /// roots on demand, and the bundle of macOS is older than its keychain.
+    pub fn may_lack_public_roots(self) -> bool {
+        cfg!(any(windows, target_os = "macos")) && self.includes_system()
     }
 
     /// Returns the CA certificates that are stored outside of files. The list is empty except on
@@ -67,32 +76,25 @@ impl CaStore {
             paths.extend(env::split_paths(&directories));
         }
         if self.includes_system() {
-            paths.extend(system_bundle().map(PathBuf::from));
+            paths.extend(system_path().map(PathBuf::from));
         }
         paths.into_iter().map(|path| (path.clone(), modified(&path))).collect()
     }
 
-    /// If an environment variable keeps the system's CAs from being trusted, says so, with the remedy.
-    pub fn describe_override(self) -> Option<String> {
-        let variable = overriding_variable().filter(|_| !self.includes_system())?;
-        let bundle = system_bundle();
-        let remedy = match bundle.zip(bundle.and_then(Path::parent)) {
-            Some((file, dir)) if self.paths().iter().any(|(it, _)| it == file || it == dir) => {
-                return None;
-            }
-            Some((_, dir)) => format!("add {} to SSL_CERT_DIR", dir.display()),
-            None => "add the public CAs there".to_string(),
+    /// If `SSL_CERT_DIR` keeps the system's CAs from being trusted, says so, with the remedy.
+    pub fn describe_override(self) -> Option<&'static str> {
+        let has_system_path = |system: &Path| {
+            self.paths().iter().any(|(path, _)| path == system || Some(&**path) == system.parent())
         };
-        Some(format!("{variable} replaces the system's CAs: to trust both, {remedy}"))
+        let is_replaced = !self.includes_system() && !system_path().is_some_and(has_system_path);
+        is_replaced.then_some(
+            "SSL_CERT_DIR replaces the system's CAs: to trust both, set only SSL_CERT_FILE",
+        )
     }
 }
 
-fn overriding_variable() -> Option<&'static str> {
-    ["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().find(|name| non_empty_var(name).is_some())
-}
-
-fn system_bundle() -> Option<&'static Path> {
-    CA_BUNDLES.iter().map(Path::new).find(|file| cfg!(unix) && file.exists())
+fn system_path() -> Option<&'static Path> {
+    SYSTEM_PATHS.iter().map(Path::new).find(|path| cfg!(unix) && path.exists())
 }
 
 fn non_empty_var(name: &str) -> Option<OsString> {

@@ -177,9 +177,14 @@ impl<'s, 'a: 's> PathSearch<'s, 'a> {
                 }
             }
         }
-        if !found_issuer {
-            self.record_path(path, trust, ALWAYS);
+        if found_issuer {
+            return;
         }
+        if trust == Trust::UnknownAuthority {
+            // Some systems tolerate this verdict, so it must mean that nothing else is wrong.
+            trust = first_violation(path).unwrap_or(trust);
+        }
+        self.record_path(path, trust, ALWAYS);
     }
 
     /// Returns whether `issuer` signed `other`, or `None` if the algorithm is unsupported or the

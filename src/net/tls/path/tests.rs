@@ -4,6 +4,7 @@ use super::*;
 use crate::base::units::parse_utc;
 use crate::model::script::unhex;
 use crate::net::tls::bytes::write_length_prefixed;
+use crate::net::tls::is_authority;
 
 /// These certificates of `certificates.txt`.
 fn named(names: &str) -> Vec<Vec<u8>> {
@@ -47,6 +48,7 @@ fn the_best_path_counts_and_a_bad_one_says_why() {
         ("client", "root", Trust::OtherUse, 2030),
         ("critical", "root", Trust::Invalid, 2030),
         ("below-www www middle", "root", Trust::NotAuthority, 2030),
+        ("below-www www middle", "", Trust::NotAuthority, 2030),
         ("below-deep deep middle", "root", Trust::NotAuthority, 2030),
         ("root", "root", Trust::Trusted, 2040),
         ("middle", "root", Trust::Trusted, 2035),
@@ -60,6 +62,12 @@ fn the_best_path_counts_and_a_bad_one_says_why() {
         let until = parse_utc(&format!("{until}-01-01")).unwrap();
         assert_eq!((path.trust, path.until), (trust, until), "{sent}, {known}");
     }
+}
+
+#[test]
+fn a_servers_own_certificate_is_no_authority() {
+    let found = named("root middle www").into_iter().map(|der| is_authority(&der));
+    assert_eq!(found.collect::<Vec<_>>(), [true, true, false]);
 }
 
 #[test]
