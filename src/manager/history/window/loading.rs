@@ -1,0 +1,190 @@
+//! Fills a window from the stored histories, and follows later records and edits.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+
+use super::agent_rows::AgentReplay;
+use super::older_formats::OlderFiles;
+use super::reading::{StoredHistory, histories};
+use super::{HistoryWindow, RowName};
+use crate::base::error::Result;
+use crate::fleet::{Catalogue, Fleet, Matcher};
+use crate::manager::history::scope::Scope;
+use crate::manager::history::statistics::Statistics;
+use crate::manager::store::agent_state::history_dir;
+use crate::manager::store::clock_correction::Clocks;
+use crate::manager::store::tail::RunId;
+use crate::model::maintenance::Span;
+use crate::model::record::Record;
+use crate::model::stats::{ResultAccumulator, Spans};
+use crate::model::{Epoch, Id, Name, Wall};
+use crate::sys::{cancellation, log};
+
+impl<C: Statistics> HistoryWindow<C> {
+    /// Reads the stored histories of all agents, including agents that have left the fleet.
+    ///
+    /// Every replayed record is also passed to `on_record`. Call [`HistoryWindow::update_timelines`] before
+    /// querying timelines.
+    pub fn read(
+        data: &Path,
+        fleet: &Arc<Fleet>,
+        scope: Scope,
+        now: Wall,
+        mut on_record: impl FnMut(&Matcher, &Name, RunId, &Record),
+    ) -> Result<HistoryWindow<C>> {
+        let mut history = HistoryWindow {
+            scope,
+            fleet: Arc::clone(fleet),
+            data: data.to_path_buf(),
+            ..HistoryWindow::default()
+        };
+        if history.scope.archiving.is_none() {
+            history.saved.read(data, &history.scope.catalogue).unwrap_or_else(log::line);
+        }
+        for machines in histories(data, &history.scope.catalogue)?.chunk_by(|a, b| a.0 == b.0) {
+            if history.scope.has_agent(&machines[0].0) {
+                history.read_agent(machines, now, &mut on_record)?;
+            }
+        }
+        Ok(history)
+    }
+
+    /// Reads the histories of the `machines` that have used one agent's name, oldest first. If that fails,
+    /// nothing is added.
+    fn read_agent(
+        &mut self,
+        machines: &[(Name, Id)],
+        now: Wall,
+        on_record: &mut dyn FnMut(&Matcher, &Name, RunId, &Record),
+    ) -> Result<()> {
+        let agent = &machines[0].0;
+        let mut replays = BTreeMap::new();
+        let mut deleted: Vec<Span> = Vec::new();
+        for &(_, id) in machines {
+            cancellation::check()?;
+            let stored = StoredHistory::open(&self.data, agent, id)?;
+            self.connections.insert(agent.clone(), stored.state.site_context(stored.state.saved));
+            for memory in &stored.state.rows.memories {
+                if let (Some(target), Some(at)) =
+                    (self.scope.catalogue.by_id(memory.id), memory.reached_at)
+                {
+                    self.reached_at
+                        .insert(RowName { target: target.label.clone(), agent: agent.clone() }, at);
+                }
+            }
+            let replay = stored.read(&self.scope, now, &mut |matcher, epoch, record| {
+                on_record(matcher, agent, (id, epoch), record);
+            })?;
+
+            // A machine without any records left was in use at most until the next one began.
+            if let Some(last) = deleted.last_mut().filter(|span| span.is_ongoing()) {
+                last.until = stored.oldest()?;
+            }
+            // Look this up only after the replay, because the manager may delete old records at any
+            // time. Any record that still exists now is certain to have been replayed.
+            deleted.extend(stored.deleted_time(self.scope.read, &replay.archived)?.iter());
+            replays.insert(id, replay);
+        }
+
+        let names = replays.values().flat_map(|replay| replay.matcher.agent_names().iter());
+        for (span, name) in names.filter(|(_, name)| *name != agent) {
+            self.renamed_agents.entry(name.clone()).or_default().push(span);
+        }
+        self.deleted.insert(agent.clone(), Spans::new(deleted));
+        self.replays.insert(agent.clone(), replays);
+        Ok(())
+    }
+
+    /// Reads the period of `scope`, and evaluates it as of its end.
+    pub fn evaluate(data: &Path, fleet: &Arc<Fleet>, scope: Scope) -> Result<HistoryWindow<C>> {
+        let now = scope.read.until;
+        let mut history = HistoryWindow::read(data, fleet, scope, now, |_, _, _, _| {})?;
+        history.add_witnesses()?;
+        Ok(history)
+    }
+
+    /// Widens an evaluated period to include `agents`, or all agents if that is `None`.
+    pub fn add_agents(&mut self, agents: Option<BTreeSet<Name>>) -> Result<()> {
+        self.read_more(agents)?;
+        if self.listed_row_count.is_none() { self.add_witnesses() } else { Ok(()) }
+    }
+
+    /// Evaluates the period, and widens it if only other agents can tell whether a site has lost a target.
+    fn add_witnesses(&mut self) -> Result<()> {
+        self.update_timelines(self.scope.read.until);
+        self.read_more(Some(self.missing_witnesses().into_iter().collect()))?;
+        self.update_timelines(self.scope.read.until);
+        self.date_long_failures()
+    }
+
+    /// Reads those of `agents` that are not in the scope yet. After a failure, it has those that were read.
+    fn read_more(&mut self, agents: Option<BTreeSet<Name>>) -> Result<()> {
+        let Some(known) = &self.scope.agents else { return Ok(()) };
+        if agents.as_ref().is_some_and(|agents| agents.is_subset(known)) {
+            return Ok(());
+        }
+        self.listed_row_count = None;
+        for machines in histories(&self.data, &self.scope.catalogue)?.chunk_by(|a, b| a.0 == b.0) {
+            let agent = &machines[0].0;
+            if !self.scope.has_agent(agent) && agents.as_ref().is_none_or(|it| it.contains(agent)) {
+                self.read_agent(machines, self.scope.read.until, &mut |_, _, _, _| {})?;
+                self.scope.agents.get_or_insert_default().insert(agent.clone());
+            }
+        }
+        self.scope.agents = self.scope.agents.take().zip(agents).map(|(old, new)| &old | &new);
+        Ok(())
+    }
+}
+
+impl<C: ResultAccumulator> HistoryWindow<C> {
+    /// Switches to an edited `fleet`. Returns false if the history has to be read again for that.
+    pub fn follow_edit(&mut self, fleet: &Arc<Fleet>) -> bool {
+        if Arc::ptr_eq(&self.fleet, fleet) {
+            return true;
+        }
+        let catalogue = fleet.catalogue();
+        let [before, after] =
+            [&self.fleet, fleet].map(|it| it.agents.iter().map(|agent| &agent.name));
+        if !before.eq(after) || !catalogue.evaluates_like(&self.scope.catalogue) {
+            return false;
+        }
+        for (agent, replays) in &mut self.replays {
+            for replay in replays.values_mut() {
+                replay.matcher.update(agent, &catalogue);
+            }
+        }
+        self.scope.catalogue = catalogue;
+        self.fleet = Arc::clone(fleet);
+        true
+    }
+
+    /// Applies a record that was stored after the call to [`HistoryWindow::read`]. Returns the
+    /// matcher that maps this agent's records to targets.
+    pub fn apply(
+        &mut self,
+        (agent, id): (&Name, Id),
+        clocks: &Clocks,
+        epoch: Epoch,
+        record: &Record,
+        now: Wall,
+    ) -> &Matcher {
+        let replays = self.replays.entry(agent.clone()).or_default();
+        let agent_replay = replays
+            .entry(id)
+            .or_insert_with(|| AgentReplay::new(&self.scope, agent, &history_dir(&self.data, id)));
+        agent_replay.apply(&self.scope, clocks, epoch, record, now);
+        &agent_replay.matcher
+    }
+}
+
+/// Returns the earliest time of which anything is stored, or [`Wall::LAST`] if nothing is.
+pub fn oldest(data: &Path, catalogue: &Catalogue) -> Result<Wall> {
+    let mut saved = OlderFiles::default();
+    saved.read(data, catalogue)?;
+    let mut oldest = saved.oldest();
+    for (agent, id) in histories(data, catalogue)? {
+        oldest = oldest.min(StoredHistory::open(data, &agent, id)?.oldest()?);
+    }
+    Ok(oldest)
+}
