@@ -5,30 +5,30 @@
 //!
 //! The event log has all of those changes. Receivers get fewer, because the [`Steadiness`] holds repeats.
 
+mod certificate;
+mod muting;
+mod past_outages;
+
 use std::time::Duration;
 
 use super::absent_votes::{AlertTimeline, has_improved};
-use super::certainty::{Round, is_revealed};
-use super::excuses::NewOutage;
+use super::certainty::Round;
 use super::gaps::Gaps;
 use super::lost_sites::LostSite;
-use super::missed_turn::has_another_turn;
 use super::partial_outage::{PARTIAL_OUTAGE_DELAY, PartialOutage};
 use crate::manager::board::announced::Announced;
 use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::rows::{Rows, latest_result};
-use crate::manager::board::saved::FinishedOutage;
-use crate::manager::evaluate::certificate::{latest_warning, next_warning};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
-use crate::manager::evaluate::timeline::{Timeline, periods_in};
+use crate::manager::evaluate::timeline::Timeline;
 use crate::manager::gate::target::{FastAgain, NewState, hold_change};
 use crate::manager::gate::unsteady::Steadiness;
 use crate::manager::gate::{Facts, Hold, Rule};
-use crate::manager::silences::{Cause, Muted};
+use crate::manager::silences::Cause;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::maintenance::Span;
-use crate::model::{Name, Trust, Wall};
+use crate::model::{Name, Wall};
 
 /// What has been announced about a target, and the state needed to decide what to announce next.
 #[derive(Debug, Default)]
@@ -201,27 +201,6 @@ impl LiveTarget {
         }
     }
 
-    fn evaluate_certificate(
-        &mut self,
-        rows: &Rows,
-        target: TargetNo,
-        now: Wall,
-        evaluation: &mut Evaluation,
-    ) {
-        if rows.fails_for_certificate(target, now) {
-            // The outage says it all. Until there is one, any agent's next success may prevent it.
-            evaluation.is_unsettled |= rows.is_responding(target) == Some(true);
-            return;
-        }
-        self.follow_expiry(rows, target, now);
-        let condition = self.certificate_condition(rows, target, now);
-        let subject = Subject::Certificate(self.name.clone());
-        evaluation.changes.extend(self.certificate.update(subject, condition));
-        let warning_days = rows.rules(target).cert_days;
-        evaluation
-            .wake_at(rows.certificate(target).and_then(|it| next_warning(it, warning_days, now)));
-    }
-
     fn evaluate_partial_outage(
         &mut self,
         target: TargetNo,
@@ -361,37 +340,6 @@ impl LiveTarget {
         if is_unconfirmed { Condition::Gone.since(now) } else { is }
     }
 
-    /// Closes the problems of a target that is no longer probed. If it is still down when the probes
-    /// resume, its outage continues, as it does in reports.
-    pub(super) fn suspend(&mut self, now: Wall) {
-        if self.announced.is(Condition::Down) {
-            self.gaps.push(Span { from: now, until: Wall::LAST });
-        }
-        self.close_problems(now);
-    }
-
-    /// Forgets the problems of a target that is paused or relocated, so that they are new if they
-    /// persist. An ongoing outage ends here, but not with a recovery, so nobody is notified.
-    pub(super) fn close_problems(&mut self, now: Wall) {
-        self.record_announced_outage(now);
-        self.announced = Announced::default();
-        self.certificate = Announced::default();
-        self.partial_outage = PartialOutage::default();
-        self.held_since = None;
-        self.hold = None;
-        self.steadiness = Steadiness::default();
-        self.lost_at = None;
-    }
-
-    /// Records that the announced outage, if any, has ended. The timeline may not show it, and it must
-    /// not be taken for a new one if an edit reveals it.
-    fn record_announced_outage(&mut self, until: Wall) {
-        let Some(from) = self.announced.since(Condition::Down) else { return };
-        if from <= until && !self.outages.contains(&Span { from, until }) {
-            self.outages.push(FinishedOutage::new(0, Span { from, until }));
-        }
-    }
-
     /// Returns the announced problems of the target and its certificate, and its partial outage.
     pub(super) fn problems(&self) -> impl Iterator<Item = TimedCondition> {
         [self.announced, self.certificate, self.partial_outage.announced]
@@ -427,67 +375,8 @@ impl LiveTarget {
         self.partial_outage.sites.by_agent.entry(agent.clone()).or_default()
     }
 
-    /// If `change` ends an outage that continues one from before a pause, moves its start back.
-    pub fn extend_across_pauses(&self, change: &mut Change) {
-        if change.was.condition == Condition::Down && change.lasted().is_some() {
-            change.was.since = self.start_before_pauses(change.was.since);
-        }
-    }
-
-    /// Returns the start that reports give the outage that began at `from`. It continues one from
-    /// before a pause if nothing was measured in between.
-    pub fn start_before_pauses(&self, mut from: Wall) -> Wall {
-        for gap in self.gaps.spans().iter().rev() {
-            if gap.from < from && from <= gap.until {
-                let mut outages = self.outages.all().iter();
-                let part = outages.rfind(|part| gap.contains(part.until) && part.until <= from);
-                from = part.map_or(from, |part| part.from);
-            }
-        }
-        from
-    }
-
     pub fn outage_change(&self, outage: Span) -> Change {
         Change::outage(self.name.clone(), outage.from, outage.until)
-    }
-
-    /// Updates why the target is muted. Returns whether it is a job that stays muted after planned
-    /// work, because it has yet to get its next turn.
-    pub(super) fn update_mute(
-        &mut self,
-        rows: &Rows,
-        target: TargetNo,
-        muted: &Muted<'_>,
-        now: Wall,
-    ) -> bool {
-        let cause = if rows.is_paused(target) {
-            Some(Cause::Paused)
-        } else if rows.has_alerts_off(target) {
-            Some(Cause::AlertsOff)
-        } else {
-            muted.cause(rows.name_and_group(target), now)
-        };
-        let awaits_turn = match (cause, rows.target_timeline(target).latest()) {
-            (None, Some((State::Down, from))) => {
-                has_another_turn(rows, target, muted, Span { from, until: now })
-            }
-            _ => false,
-        };
-        let cause = cause.or(awaits_turn.then_some(Cause::Maintenance));
-        if std::mem::replace(&mut self.muted, cause).is_some() && cause.is_none() {
-            self.unmuted_at = Some(now);
-        }
-        awaits_turn
-    }
-
-    /// Records when the target's state becomes stale or unknown, and when it becomes known again.
-    fn update_visibility(&mut self, rows: &Rows, target: TargetNo, now: Wall) {
-        let state = rows.target_timeline(target).state();
-        if state.is_unmeasured() && !rows.is_waiting(target) {
-            self.lost_at.get_or_insert(now);
-        } else if self.lost_at.take().is_some() || self.visible_at.is_none() {
-            self.visible_at = Some(now);
-        }
     }
 
     /// Collects the facts about a condition that the target `is` in, other than a new outage.
@@ -525,196 +414,13 @@ impl LiveTarget {
         let is_near_limit = latest.is_some_and(|last| Duration::from_micros(last.us) > limit / 2);
         Some(FastAgain { since: is.since, interval: rules.interval, previous_gap, is_near_limit })
     }
-
-    /// Updates [`LiveTarget::has_lapsed_certificate`]. Call this before announcing the expiry.
-    fn follow_expiry(&mut self, rows: &Rows, target: TargetNo, now: Wall) {
-        let Some(certificate) = rows.certificate(target) else { return };
-        let was_watched = self.certificate.0.is_some_and(|known| known.since < certificate.until);
-        self.has_lapsed_certificate = certificate.until <= now
-            && certificate.trust == Some(Trust::Trusted)
-            && (was_watched || self.has_lapsed_certificate);
-    }
-
-    /// Returns the condition of a target's certificate (fine, expiring or invalid), or `None` if the
-    /// target has no certificate.
-    fn certificate_condition(
-        &self,
-        rows: &Rows,
-        target: TargetNo,
-        now: Wall,
-    ) -> Option<TimedCondition> {
-        let certificate = rows.certificate(target)?;
-        let warning_days = rows.rules(target).cert_days;
-        let distrusted_at =
-            self.distrusted_at(rows, target, now).filter(|_| warning_days != Some(0));
-        if let Some(since) = latest_warning(certificate, warning_days, now).max(distrusted_at) {
-            return Some(Condition::Certificate.since(since));
-        }
-        // Report no problem if the certificate is valid, or if the user has disabled certificate
-        // warnings by setting `cert_days` to 0.
-        if certificate.flaw.is_none() || warning_days == Some(0) {
-            return Some(Condition::Fine.since(now));
-        }
-        let since = self.certificate.problem().map_or(now, |problem| problem.since);
-        Some(Condition::Certificate.since(since))
-    }
-
-    /// Dates the warning about a certificate that has lost its trust. That is news even during a warning
-    /// about the previous one's expiry, as after a botched renewal.
-    fn distrusted_at(&self, rows: &Rows, target: TargetNo, now: Wall) -> Option<Wall> {
-        rows.lost_trust(target)?;
-        let announced = self.certificate.since(Condition::Certificate);
-        Some(announced.filter(|at| rows.was_distrusted_by(target, *at)).unwrap_or(now))
-    }
-
-    fn correct_last_recovery(&mut self, outages: &[Span]) {
-        let Some((recorded, actual)) = self.outages.correct_last_recovery(outages) else { return };
-        if let Some(announced) = &mut self.announced.0
-            && announced.condition != Condition::Down
-            && announced.since == recorded
-        {
-            announced.since = actual;
-        }
-    }
-
-    /// Moves the start of the announced outage past any that a restart or an edit reveals, so that
-    /// their ends aren't taken for its own. The start may have been saved while the clock was behind.
-    fn correct_announced_start(&mut self, outages: &[Span]) {
-        let Some(since) = self.announced.since(Condition::Down) else { return };
-        for (earlier, next) in outages.iter().zip(outages.iter().skip(1)) {
-            if since < earlier.until
-                && is_revealed(self.before_edit.as_deref(), *earlier)
-                && !self.outages.contains(earlier)
-            {
-                self.announced = Announced(Some(Condition::Down.since(next.from)));
-            }
-        }
-    }
-
-    /// Returns whether a finished outage can be recorded without waiting for more probe results.
-    /// This is the case if any of the following is true:
-    ///
-    /// - Results that arrive later can't change the outage.
-    /// - The outage was already announced.
-    /// - The outage triggers no notification, because an edit has revealed it.
-    fn is_certain(&self, target: TargetNo, outage: &Span, round: Round<'_>) -> bool {
-        let timeline = round.evidence.rows.target_timeline(target);
-        // If the outage starts at the very beginning of the timeline, treat its start time as
-        // unknown, because it may have begun earlier.
-        let has_beginning = timeline.changes[0].0 < outage.from;
-        let down_since = self.announced.since(Condition::Down);
-        (has_beginning
-            && !round.evidence.has_backlog(target, round.now)
-            && !round.evidence.may_yet_be_excused(target))
-            || down_since.is_some_and(|announced| announced < outage.until)
-            || is_revealed(self.before_edit.as_deref(), *outage)
-    }
-
-    /// Records a finished outage, and returns a change for it if it was never announced. It gets a
-    /// sequence number only if receivers are to hear of it by itself.
-    fn record_outage(
-        &mut self,
-        target: TargetNo,
-        outage: Span,
-        round: Round<'_>,
-        last_outage_no: &mut u64,
-    ) -> Option<Change> {
-        let until = outage.until;
-        let rows = round.evidence.rows;
-        let proven = round.evidence.proven_part(target, outage);
-        // Use the target's mute state at the end of the outage, because that is when the
-        // notification would have been sent. It has ended somewhere between these two times.
-        let ends = [proven.until, until.offset_by(-1)];
-        let is_muted =
-            ends.iter().any(|at| round.muted.cause(rows.name_and_group(target), *at).is_some())
-                || rows.has_alerts_off(target)
-                || has_another_turn(rows, target, round.muted, outage);
-        let was_announced =
-            self.announced.since(Condition::Down).is_some_and(|since| since < until);
-        let mut excuses = round.excuses(target, NewOutage { proven, noticed_at: None });
-        excuses.retain(|excuse| !was_announced && proven.until < excuse.until);
-        let is_reported = rows.reported_failure(target, outage).is_some();
-        // A job's next step often succeeds before a dependency has had its next probe.
-        excuses.retain(|excuse| !is_reported || excuse.rule != Rule::Uncertain);
-        // A site's outages are counted as its own. Those that a dependency excuses still add up, because that
-        // dependency may never be announced.
-        let is_of_site = excuses.iter().any(|excuse| excuse.dependency.is_none());
-        let downtime = self.steadiness.counted_part(outage, proven.until);
-        let counts = !is_muted && !is_of_site && !is_revealed(self.before_edit.as_deref(), outage);
-        let is_news = counts
-            && (is_reported || !round.evidence.has_stopped_first(target, outage))
-            && self.steadiness.record_with(downtime, is_reported, round.now)
-            && !self.steadiness.is_damped()
-            && excuses.is_empty();
-        self.outages.record(outage, is_news, last_outage_no);
-        if is_reported {
-            self.outages.mark_reported();
-        }
-        (counts && !was_announced).then(|| self.outage_change(outage))
-    }
-
-    /// Records the finished failures during which the target was unreachable. Returns whether one of them waits
-    /// for a backlog.
-    fn record_shared_outages(
-        &mut self,
-        target: TargetNo,
-        round: Round<'_>,
-        last_outage_no: &mut u64,
-    ) -> bool {
-        let rows = round.evidence.rows;
-        let changes = &rows.target_timeline(target).changes;
-        let unreachable = periods_in(changes, &[State::Unreachable]);
-        if unreachable.is_empty() {
-            return false;
-        }
-        let unexcused = changes.iter().map(|&(at, state)| {
-            (at, if state == State::Unreachable { State::Down } else { state })
-        });
-        let timeline =
-            Timeline { changes: Vec::from_iter(unexcused).into(), ..Timeline::default() };
-        let mut is_waiting = false;
-        for outage in timeline.outages() {
-            if outage.is_ongoing()
-                || unreachable.within(outage).next().is_none()
-                || self.shared_outages.contains(&outage)
-            {
-                continue;
-            }
-            let is_new = !is_revealed(self.before_edit.as_deref(), outage);
-            if is_new && round.evidence.has_backlog(target, round.now) {
-                is_waiting = true;
-                continue;
-            }
-            let end = Span { from: outage.until.offset_by(-1), ..outage };
-            let is_news = is_new
-                && round.muted.cause(rows.name_and_group(target), end.from).is_none()
-                && round.muted_dependency(target, end).is_none()
-                && self.outages.after(0).all(|own| own.overlap(outage).is_none());
-            self.shared_outages.record(outage, is_news, last_outage_no);
-        }
-        is_waiting
-    }
-
-    /// If the target has recovered from its last announced outage and has already gone down again,
-    /// returns that recovery.
-    fn announce_previous_recovery(&mut self, timeline: &Timeline) -> Option<Change> {
-        if timeline.state() != State::Down {
-            return None;
-        }
-        let (_, current_start) = timeline.latest()?;
-        let announced_start = self.announced.since(Condition::Down)?;
-        let mut outages = self.outages.all().iter();
-        let outage = outages
-            .rfind(|outage| announced_start < outage.until && outage.until <= current_start)?;
-        self.announced = Announced(Some(Condition::Fine.since(outage.until)));
-        Some(self.outage_change(outage.span()))
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::manager::board::tests::{MAJORITY, Play, at};
+    use crate::manager::silences::Muted;
 
     const WEB: TargetNo = TargetNo(0);
 
