@@ -19,10 +19,16 @@ mod trust;
 mod uplink;
 mod wrong_answers;
 
+use super::saved::FinishedOutage;
 use super::*;
+use crate::fleet::Selection;
 use crate::fleet::{Contact, FleetAgent, FleetTarget, KeyRule, parse_fleet};
+use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::timeline::Timeline;
+use crate::manager::silences::Muted;
 use crate::model::alert::EventKind;
+use crate::model::alert::{Change, Condition};
+use crate::model::maintenance::Span;
 use crate::model::{Failure, FailureKind, MonitoredTarget, Phases, Sample};
 
 pub fn name(text: &str) -> Name {

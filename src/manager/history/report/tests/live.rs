@@ -3,8 +3,9 @@
 
 use super::*;
 use crate::link::protocol::TargetNow;
-use crate::manager::board::{Board, Condition, LinkState};
+use crate::manager::board::{Board, LinkState};
 use crate::manager::silences::Muted;
+use crate::model::alert::Condition;
 use crate::model::record::{Body, Record};
 
 /// Seconds that are simulated. The report covers all of them.
