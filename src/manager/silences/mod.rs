@@ -2,50 +2,40 @@
 //! alerts.
 //!
 //! A target is muted either by a maintenance window in the fleet file or by a silence, which a user
-//! creates with a command. Silences are stored in `silences.json` in the data directory. Apart from
-//! loading and saving that file, this module does no I/O and takes the time as an argument.
+//! creates with a command. Apart from [`storage`], this module does no I/O and takes the time as an argument.
 //!
 //! An `--until-up` silence of a group or a wildcard mutes only its *members*: the targets and sites
 //! that were failing when it began, each until it recovers.
 
 mod lan;
+mod muted;
+mod patterns;
+mod request;
+mod storage;
 pub mod titles;
 
-use std::path::Path;
-use std::slice::from_ref;
-use std::time::Duration;
-
+use self::patterns::check_patterns;
 use crate::base::error::{Error, Result};
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
-use crate::base::sort::CompactSort;
-use crate::base::text;
 use crate::base::time_zone::Zone;
-use crate::base::units::parse_human_duration;
-use crate::fleet::{Catalogue, FORGOTTEN, Fleet, Selection};
+use crate::fleet::{Catalogue, FORGOTTEN, Fleet};
 use crate::model::alert::Subject;
-use crate::model::maintenance::{
-    AGENT, GROUP, Maintenance, Pattern, Span, TargetAndGroup, any_matches, selects_group,
-};
-use crate::model::stats::Spans;
-use crate::model::{Name, TargetAddress, Wall};
-use crate::sys::files::StateFile;
+use crate::model::maintenance::{GROUP, Pattern, selects_group};
+use crate::model::{Name, Wall};
 
 pub use lan::{Whereabouts, site_pattern};
+pub use muted::Muted;
+pub use patterns::{
+    all_up, list_patterns, resolve_patterns, resolve_silenced, select_part, select_past,
+};
+pub use request::{DURATION_MAX, NewSilence, SilenceRequest, parse_duration, parse_note};
 
 /// The maximum number of stored silences. At the limit, the oldest expired one is deleted.
 pub const SILENCES_MAX: usize = 1_000;
 /// The maximum number of maintenance periods per target that can be excluded from uptime, enough
 /// for 25 years of daily maintenance.
 pub const EXCLUDED_MAX: usize = 10_000;
-/// The shortest allowed silence.
-const DURATION_MIN: Duration = Duration::from_secs(1);
-/// The longest allowed silence.
-pub const DURATION_MAX: Duration = Duration::from_hours(30 * 24);
-/// The maximum length of a silence's note, in bytes.
-const NOTE_LEN_MAX: usize = 200;
-/// The maximum number of patterns listed in a message.
-const LISTED_PATTERNS_MAX: usize = 8;
 
 words! {
     /// The reason why a target is muted.
@@ -94,111 +84,6 @@ struct Member {
     recovered_at: Option<Wall>,
 }
 
-/// A request to create or lift silences.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum SilenceRequest {
-    /// Creates a silence for each pattern. An existing silence for the same pattern ends when the new
-    /// one starts.
-    Silence(NewSilence),
-    /// Lifts the silences for these patterns, or all silences if `None`.
-    Unsilence(Option<Vec<Pattern>>),
-}
-
-/// The silences that a user asks for.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct NewSilence {
-    pub targets: Vec<Pattern>,
-    /// Those of the `targets` that cover all devices of their sites.
-    pub whole_sites: Vec<Pattern>,
-    /// `None` means immediately.
-    pub from: Option<Wall>,
-    pub until: Wall,
-    pub until_up: bool,
-    pub note: String,
-    /// The zone of the times in the confirmation, which defaults to that of the targets.
-    pub zone: Option<Zone>,
-}
-
-/// A view of which targets are muted, created by [`Silences::muted`].
-pub struct Muted<'a> {
-    now: Wall,
-    /// The silences and maintenance windows that are active at `now`.
-    pub active: Vec<(Cause, &'a [Pattern])>,
-    /// The agents whose sites are silenced by name, or as members, at `now`.
-    pub sites: Vec<Pattern>,
-    /// The silences and the fleet, which are needed to determine what is muted at times other than
-    /// `now`. If this is `None`, `active` is assumed to apply at all times.
-    others: Option<(&'a Silences, &'a Fleet)>,
-}
-
-impl Muted<'_> {
-    /// Returns why `target` is muted at time `at`, or `None` if it is not muted. If `at` equals
-    /// `self.now`, this uses the precomputed `active` list.
-    pub fn cause(&self, target: TargetAndGroup<'_>, at: Wall) -> Option<Cause> {
-        let active = match self.others {
-            Some((silences, fleet)) if at != self.now => &silences.active_at(fleet, at),
-            _ => &self.active,
-        };
-
-        // If `at` is in the past, look up the name that the target had then. Maintenance windows
-        // are matched against that name, whereas silences are always matched against the current
-        // one.
-        let historical_context = self.others.filter(|_| at != self.now);
-        let catalogued = historical_context.and_then(|(_, fleet)| fleet.catalogue.listed(target.0));
-        let historical = catalogued.map_or(target, |catalogued| catalogued.name_and_group_at(at));
-        let found = active.iter().find(|(cause, patterns)| {
-            any_matches(patterns, if *cause == Cause::Silence { target } else { historical })
-        });
-        found.map(|(cause, _)| *cause)
-    }
-
-    /// Returns the maintenance periods within `window` that are excluded from the target's uptime.
-    pub fn excluded(&self, target: TargetAndGroup<'_>, window: Span) -> Vec<Span> {
-        self.maintenance(target, window, |maintenance| maintenance.exclude)
-    }
-
-    /// Returns the target's maintenance periods within `window`, and its silences with a fixed end.
-    pub fn planned_work(&self, target: TargetAndGroup<'_>, window: Span) -> Spans {
-        let mut spans = self.maintenance(target, window, |_| true);
-        for silence in self.others.iter().flat_map(|(silences, _)| &silences.silences) {
-            let is_covered =
-                any_matches(&silence.targets, target) || any_matches(&silence.lan_targets, target);
-            if !silence.until_up && is_covered {
-                spans.extend(window.overlap(Span { from: silence.from, until: silence.until }));
-            }
-        }
-        Spans::new(spans)
-    }
-
-    fn maintenance(
-        &self,
-        target: TargetAndGroup<'_>,
-        window: Span,
-        is_wanted: fn(&Maintenance) -> bool,
-    ) -> Vec<Span> {
-        let fleet = self.others.map(|(_, fleet)| fleet).filter(|fleet| fleet.has_had_maintenance());
-        let Some(catalogue) = fleet.map(Fleet::catalogue) else { return Vec::new() };
-        let Some(target) = catalogue.listed(target.0) else { return Vec::new() };
-        let periods = catalogue.maintenance_of(target, window, EXCLUDED_MAX);
-        let wanted = periods.iter().filter(|period| is_wanted(&period.window));
-        wanted.map(|period| period.span).collect()
-    }
-
-    /// Returns why `group` is currently muted, or `None` if it is not. Callers use this to mute the
-    /// group's agents too, because they are at the same location as the group's targets.
-    pub fn cause_of_group(&self, group: &Name) -> Option<Cause> {
-        let found = self.active.iter().find(|(_, patterns)| selects_group(patterns, group));
-        found.map(|(cause, _)| *cause)
-    }
-
-    /// Returns why the site of `agent`, which is in `groups`, is currently muted.
-    pub fn cause_of_site(&self, agent: &Name, groups: &[Name]) -> Option<Cause> {
-        let is_member = any_matches(&self.sites, (agent, None));
-        let of_group = groups.iter().find_map(|group| self.cause_of_group(group));
-        of_group.or(is_member.then_some(Cause::Silence))
-    }
-}
-
 /// All stored silences, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Silences {
@@ -214,42 +99,8 @@ object_fields!(MutePeriod: cause, targets, from, until, until_up or false, note,
     lan_targets or Vec::<Pattern>::new());
 object_fields!(Member: name, is_site or false, recovered_at);
 object_fields!(Silences: silences, named_at);
-object_fields!(SavedSilences: others as inline, sites or Vec::new());
-
-/// The contents of `silences.json`, as any release saved it.
-#[derive(Default)]
-struct SavedSilences {
-    others: Silences,
-    /// Where releases up to 0.12.0 kept the silences of single sites, under the bare names of their agents.
-    sites: Vec<MutePeriod>,
-}
-
-impl SavedSilences {
-    fn into_silences(mut self) -> Silences {
-        for pattern in self.sites.iter_mut().flat_map(|silence| &mut silence.targets) {
-            *pattern = Pattern::of_site(pattern.as_str());
-        }
-        self.others.silences.append(&mut self.sites);
-        self.others
-    }
-}
 
 impl Silences {
-    /// Loads the silences from the data directory. A missing file means that there are none. A
-    /// corrupt file is moved aside, so that a new one can be written.
-    pub fn load(data: &Path) -> Result<Silences> {
-        Ok(file(data).load()?.map_or_default(SavedSilences::into_silences))
-    }
-
-    /// Reads the silences without changing anything. An unusable file is logged and ignored.
-    pub fn read(data: &Path) -> Silences {
-        SavedSilences::into_silences(file(data).read_or_default())
-    }
-
-    pub fn save(&self, data: &Path) -> Result<()> {
-        file(data).save(self)
-    }
-
     /// Updates the silences' patterns to follow renamed targets. Also deletes the silences of
     /// targets and groups that were deleted with `remove --with-data`. Returns whether the silences
     /// need to be saved.
@@ -268,77 +119,6 @@ impl Silences {
         }
         self.silences.retain(|silence| !silence.is_forgotten(catalogue));
         true
-    }
-
-    /// Returns a view of which targets are muted, optimized for queries about `now`.
-    pub fn muted<'a>(&'a self, fleet: &'a Fleet, now: Wall) -> Muted<'a> {
-        let members = self.silences.iter().flat_map(|silence| silence.members_at(now));
-        let mut sites: Vec<Pattern> =
-            members.filter(|member| member.is_site).map(|site| site.name.clone()).collect();
-        let active = self.active_at(fleet, now);
-        let named = active.iter().flat_map(|(_, patterns)| *patterns).filter_map(Pattern::site);
-        sites.extend(named.map(|agent| Pattern::of_target(&agent)));
-        Muted { now, active, sites, others: Some((self, fleet)) }
-    }
-
-    /// Returns the maintenance windows and silences that are active at `at`.
-    fn active_at<'a>(&'a self, fleet: &'a Fleet, at: Wall) -> Vec<(Cause, &'a [Pattern])> {
-        let mut active = Vec::new();
-        for window in fleet.maintenance_at(at) {
-            if window.next(at).is_some_and(|span| span.contains(at)) {
-                active.push((Cause::Maintenance, &window.targets[..]));
-            }
-        }
-        for silence in &self.silences {
-            let is_bare_site = silence.targets[0].site().is_some() && !silence.has_agents_lan;
-            let is_whole = silence.members.is_none() || is_bare_site;
-            if silence.is_active(at) && is_whole {
-                active.push((Cause::Silence, &silence.targets[..]));
-                if !silence.lan_targets.is_empty() {
-                    active.push((Cause::Silence, &silence.lan_targets[..]));
-                }
-            }
-            let targets = silence.members_at(at).filter(|member| !member.is_site);
-            active.extend(targets.map(|member| (Cause::Silence, from_ref(&member.name))));
-        }
-        active
-    }
-
-    /// Returns the next time after `now` at which a silence or maintenance window starts or ends.
-    pub fn next_change(&self, fleet: &Fleet, now: Wall) -> Option<Wall> {
-        let windows = fleet.maintenance.iter().filter_map(|window| window.next(now));
-        let windows = windows.flat_map(|span| [span.from, span.until]);
-        let silences = self.silences.iter().flat_map(|silence| [silence.from, silence.until]);
-        windows.chain(silences).filter(|at| *at > now).min()
-    }
-
-    /// Returns all active and future silences, plus the current or next occurrence of each
-    /// maintenance window, sorted by start time. A silence's pattern is followed by the targets that it
-    /// covers in a LAN.
-    pub fn entries(&self, fleet: &Fleet, now: Wall) -> Vec<MutePeriod> {
-        let mut entries = Vec::new();
-        for window in fleet.maintenance.iter() {
-            let Some(Span { from, until }) = window.next(now) else { continue };
-            entries.push(MutePeriod {
-                cause: Cause::Maintenance,
-                targets: window.targets.clone(),
-                from,
-                until,
-                ..MutePeriod::default()
-            });
-        }
-        for silence in self.silences.iter().filter(|silence| !silence.is_over(now)) {
-            entries.push(MutePeriod {
-                targets: silence.targets.iter().chain(silence.covered_in_lan()).cloned().collect(),
-                from: silence.from,
-                until: silence.until,
-                until_up: silence.until_up,
-                note: silence.note.clone(),
-                ..MutePeriod::default()
-            });
-        }
-        entries.compact_sort_by_key(|entry| (entry.from, entry.until));
-        entries
     }
 
     /// Applies a request and returns a one-line confirmation.
@@ -581,104 +361,11 @@ impl MutePeriod {
     }
 }
 
-/// Parses the duration of a silence, which must be between one second and [`DURATION_MAX`].
-pub fn parse_duration(text: &str) -> std::result::Result<Duration, String> {
-    match parse_human_duration(text) {
-        Ok(duration) if (DURATION_MIN..=DURATION_MAX).contains(&duration) => Ok(duration),
-        _ => Err(
-            "expected a duration from 1s to 30d (to silence a target for good, set alerts=false)"
-                .to_string(),
-        ),
-    }
-}
-
-/// Checks the note of a silence, which must be one short line.
-pub fn parse_note(text: &str) -> Result<String, String> {
-    if text.len() > NOTE_LEN_MAX || text.contains(char::is_control) {
-        return Err(format!("expected a line of at most {NOTE_LEN_MAX} bytes"));
-    }
-    Ok(text.to_string())
-}
-
-/// Returns whether `pattern` matches at least one target, and all matching targets are up.
-pub fn all_up(pattern: &Pattern, fleet: &Fleet, is_up: impl Fn(&Name) -> bool) -> bool {
-    let mut targets = fleet.targets_matching(from_ref(pattern)).peekable();
-    targets.peek().is_some() && targets.all(|target| is_up(&target.name))
-}
-
-/// Formats patterns as a list for a message, abbreviated if there are many.
-pub fn list_patterns(patterns: &[Pattern]) -> String {
-    text::format_list(patterns, LISTED_PATTERNS_MAX)
-}
-
-/// Converts command arguments to target patterns. An argument can be a name, a pattern or an
-/// address. An address selects all targets at that address.
-pub fn resolve_patterns(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>> {
-    let mut patterns = Vec::new();
-    for text in texts {
-        let address = text.parse::<TargetAddress>();
-        let at_address =
-            fleet.targets.iter().filter(|target| address.as_ref() == Ok(&target.full_address()));
-        let names = at_address.map(|target| target.name.as_str()).chain([&**text]);
-        let resolved: Vec<Pattern> = names.filter_map(|name| name.parse().ok()).collect();
-        if resolved.is_empty() {
-            return Err(Error::new(fleet.no_match_message(text)));
-        }
-        patterns.extend(resolved);
-    }
-    Ok(patterns)
-}
-
-/// Like [`resolve_patterns`], for a silence, which can also be of one agent: `agent:NAME`.
-pub fn resolve_silenced(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>> {
-    let mut patterns = Vec::new();
-    for text in texts {
-        match resolve_patterns(from_ref(text), fleet) {
-            Ok(targets) => patterns.extend(targets),
-            Err(error) => {
-                let site = text.strip_prefix(AGENT).map(Pattern::of_site);
-                patterns.push(site.filter(|pattern| pattern.site().is_some()).ok_or(error)?);
-            }
-        }
-    }
-    Ok(patterns)
-}
-
-/// Returns the part of the fleet that the command-line patterns in `texts` select. If `texts` is
-/// empty, the whole fleet is selected.
-pub fn select_part(texts: &[String], fleet: &Fleet) -> Result<Selection> {
-    check_patterns(&resolve_patterns(texts, fleet)?, fleet)?;
-    select_past(texts, fleet)
-}
-
-/// Like [`select_part`], for a query about the past. The arguments may also name targets and groups
-/// that are no longer in the fleet.
-pub fn select_past(texts: &[String], fleet: &Fleet) -> Result<Selection> {
-    let patterns = resolve_patterns(texts, fleet)?;
-    if patterns.is_empty() {
-        return Ok(Selection::default());
-    }
-    let mut unknown = patterns.clone();
-    unknown.retain(|pattern| !fleet.catalogue.matches_any(from_ref(pattern)));
-    check_patterns(&unknown, fleet)?;
-    Ok(fleet.select(&patterns))
-}
-
-/// Fails if one of the patterns matches nothing in the fleet.
-fn check_patterns(patterns: &[Pattern], fleet: &Fleet) -> Result<()> {
-    match patterns.iter().find(|pattern| !fleet.matches_any(pattern)) {
-        Some(unmatched) => Err(Error::new(fleet.no_match_message(unmatched.as_str()))),
-        None => Ok(()),
-    }
-}
-
-fn file(data: &Path) -> StateFile {
-    StateFile::new(data.join("silences.json"), "a list of silences")
-}
-
 #[cfg(test)]
 mod tests {
+    use super::storage::file;
     use super::*;
+    use std::slice::from_ref;
 
     impl<'a> Muted<'a> {
         /// These targets are muted at all times.
