@@ -17,12 +17,16 @@
 //! During its quiet hours, a receiver is treated as if it were unreachable for everything but
 //! watchdog messages and the ends of incidents, so the same comparison catches it up afterwards.
 
+mod blind_spots;
 mod comparison;
+mod events;
 mod explanation;
 mod identities;
 mod outcomes;
+mod past_outages;
 mod recipients;
 mod state;
+mod subscription;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
