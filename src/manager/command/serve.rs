@@ -311,7 +311,7 @@ fn start_listeners(core: &Arc<Core>, args: &Args, access: Option<Arc<Access>>) -
         outcome.unwrap_or_else(log::line);
     }
     if http_on.is_none() {
-        archiver::start(core, Duties::ArchiveAndOlderFormats)?;
+        archiver::start(core, Duties::ArchiveAndLongTermFiles)?;
     }
     // Open the control socket only after the listeners are bound, because invitations and heartbeat
     // URLs contain their addresses.

@@ -171,7 +171,7 @@ impl Trends {
         };
         trend_data.counters.rows.retain(|row, _| is_probed(row));
         let now = core.now();
-        let files = trend_data.past.updated_older_files(core, &|past, target| {
+        let files = trend_data.past.updated_long_term_files(core, &|past, target| {
             past.days(target, now, &Selection::default())
         });
         let counters = trend_data.counters.clone();
@@ -426,7 +426,7 @@ mod tests {
             });
             let mut past: HistoryWindow<Charts> = past.unwrap();
             past.update_timelines(NOW);
-            past.older_files(NOW, &HistoryWindow::saved_days).save(data).unwrap();
+            past.long_term_files(NOW, &HistoryWindow::saved_days).save(data).unwrap();
             past.newest_outages(usize::MAX, window, &Selection::default(), &|_| true, &|_, _| true)
                 .len()
         };

@@ -1,4 +1,4 @@
-//! The last year, for the pages of targets and sites. This is the only cache of a long period.
+//! The last year, for the pages of targets and sites.
 //!
 //! An open page is rendered again every few seconds, so the year is kept. It begins empty, and each page
 //! adds the agents that it needs. No history is therefore read twice, or without being asked for.

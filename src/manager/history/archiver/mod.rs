@@ -15,7 +15,7 @@ use std::time::Duration;
 use super::archive::day::{ArchivedDay, Header};
 use super::archive::sources::HistoryEvidence;
 use super::window::reading::{StoredHistory, histories};
-use super::window::{OlderFiles, has_deleted_records};
+use super::window::{LongTermFiles, has_deleted_records};
 use crate::base::error::Result;
 use crate::fleet::{Catalogue, Fleet};
 use crate::manager::runtime::Core;
@@ -44,11 +44,11 @@ const CATALOGUE_WAIT_MAX: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Duties {
     Archive,
-    ArchiveAndOlderFormats,
+    ArchiveAndLongTermFiles,
 }
 
 pub fn start(core: &Arc<Core>, duties: Duties) -> Result<()> {
-    core.report_if_failed(OlderFiles::set_aside_damaged(core.data()));
+    core.report_if_failed(LongTermFiles::set_aside_damaged(core.data()));
     let core = Arc::clone(core);
     threads::start("archive", STACK_BYTES, move || run(&core, duties)).map(drop)
 }
@@ -85,8 +85,8 @@ fn run(core: &Core, duties: Duties) {
 
 fn erase(core: &Core, fleet: &Fleet, duties: Duties) -> Result<()> {
     erase::erase_forgotten(core.data(), &core.archive, &fleet.catalogue())?;
-    if duties == Duties::ArchiveAndOlderFormats && OlderFiles::exist(core.data()) {
-        OlderFiles::update(core)?;
+    if duties == Duties::ArchiveAndLongTermFiles && LongTermFiles::exist(core.data()) {
+        LongTermFiles::update(core)?;
     }
     Ok(())
 }
@@ -111,10 +111,10 @@ fn update(core: &Core, fleet: &Arc<Fleet>, duties: Duties) {
     }
     // Under a very small limit, records don't last until their day is archived.
     let last_day = Span { from: pass.now.before(DAY), until: pass.now };
-    if duties == Duties::ArchiveAndOlderFormats
+    if duties == Duties::ArchiveAndLongTermFiles
         && (has_written || has_deleted_records(core.data(), last_day) == Ok(true))
     {
-        core.report_if_failed(OlderFiles::update(core));
+        core.report_if_failed(LongTermFiles::update(core));
     }
     core.archive.is_catching_up.store(false, Ordering::Relaxed);
     // Retention has a size only if it was called, and so may have been held back.

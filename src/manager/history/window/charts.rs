@@ -1,7 +1,7 @@
 //! The bars of a target's charts: its uptime and probe counts for each hour or day.
 
 use super::HistoryWindow;
-use super::older_formats::days::Days;
+use super::long_term::days::Days;
 use crate::fleet::Selection;
 use crate::manager::history::uptime::Uptime;
 use crate::manager::store::archive::{DAY_MS, Day};

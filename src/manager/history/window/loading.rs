@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::agent_rows::AgentReplay;
-use super::older_formats::OlderFiles;
+use super::long_term::LongTermFiles;
 use super::reading::{StoredHistory, histories};
 use super::{HistoryWindow, RowName};
 use crate::base::error::Result;
@@ -180,7 +180,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
 /// Returns the earliest time of which anything is stored, or [`Wall::LAST`] if nothing is.
 pub fn oldest(data: &Path, catalogue: &Catalogue) -> Result<Wall> {
-    let mut saved = OlderFiles::default();
+    let mut saved = LongTermFiles::default();
     saved.read(data, catalogue)?;
     let mut oldest = saved.oldest();
     for (agent, id) in histories(data, catalogue)? {

@@ -1,6 +1,6 @@
 //! The one reader of the past: the timelines and statistics of all targets and sites in a period.
 //!
-//! The archive answers for the days that it has, and the records for the rest. The older formats fill in
+//! The archive answers for the days that it has, and the records for the rest. The long-term files fill in
 //! what neither has. Callers see none of that, only which time is no longer known.
 //!
 //! The `report` command builds a [`HistoryWindow`] once for its period. The status page keeps one
@@ -12,7 +12,7 @@ mod charts;
 mod evaluation;
 mod loading;
 mod long_failures;
-mod older_formats;
+mod long_term;
 mod outages;
 pub(super) mod reading;
 mod sites;
@@ -37,7 +37,7 @@ use crate::model::{Id, Name, Wall};
 
 pub use charts::Bar;
 pub use loading::oldest;
-pub(super) use older_formats::OlderFiles;
+pub(super) use long_term::LongTermFiles;
 pub use outages::{OUTAGES_MAX, Outage, closest_cause};
 pub use reading::has_deleted_records;
 
@@ -79,8 +79,8 @@ pub struct HistoryWindow<C> {
     timelines: FleetTimelines,
     /// The time up to which `timelines` have been evaluated.
     pub(super) updated_at: Wall,
-    /// The older formats, which cover the time in `deleted`.
-    pub saved: OlderFiles,
+    /// The long-term files, which cover the time in `deleted`.
+    pub saved: LongTermFiles,
     /// The connection status and past disconnections of each agent, as the manager observed them.
     pub(super) connections: HashMap<Name, SiteContext>,
     /// When agents first reached their targets, as far as the manager has saved that.
@@ -151,7 +151,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Spans::new(periods).into()
     }
 
-    /// Returns the time for which the older formats answer, because it wasn't read or one of `agents` lacks it.
+    /// Returns the time for which the long-term files answer, because it wasn't read or one of `agents` lacks it.
     fn lacking_time<'n>(&self, agents: impl Iterator<Item = &'n Name>) -> Spans {
         let deleted = agents.filter_map(|agent| self.deleted.get(agent)).flat_map(Spans::iter);
         Spans::from_iter(deleted.chain([Span { until: self.scope.read.from, ..Span::ALL }]))

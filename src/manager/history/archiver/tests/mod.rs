@@ -395,15 +395,15 @@ fn a_replaced_machine_keeps_its_days_when_all_its_records_are_deleted() {
 }
 
 #[test]
-fn the_older_formats_are_written_with_a_new_day_and_answer_without_the_archive() {
+fn the_long_term_files_are_written_with_a_new_day_and_answer_without_the_archive() {
     let _time = time::start(1);
     time::set_wall_at_zero(END.0 as i64);
     let data = Data::new(&World::calm(), None);
     let core = data.manager(1 << 30);
-    update(&core, &data.fleet, Duties::ArchiveAndOlderFormats);
+    update(&core, &data.fleet, Duties::ArchiveAndLongTermFiles);
     let lines = data.path().join("lines.json");
     fs::remove_file(&lines).unwrap();
-    update(&core, &data.fleet, Duties::ArchiveAndOlderFormats);
+    update(&core, &data.fleet, Duties::ArchiveAndLongTermFiles);
     assert!(!lines.exists());
 
     data.delete_records(END);
@@ -668,7 +668,7 @@ fn outages_from_before_the_archive_outlast_a_clock_that_is_years_ahead_but_not_t
         if has_pages {
             Trends::of(&core).save(&core)
         } else {
-            OlderFiles::update(&core).unwrap()
+            LongTermFiles::update(&core).unwrap()
         }
         let report = data.report(hours(0, 48), &Selection::default());
         (report.outages.len(), report.sites[0].outages.len())
@@ -708,7 +708,7 @@ fn an_archived_cut_still_excuses_a_host_name_beyond_the_line() {
 }
 
 #[test]
-fn erasing_rewrites_the_older_formats_only_if_they_exist_and_are_the_archivers_duty() {
+fn erasing_rewrites_the_long_term_files_only_if_they_exist_and_are_the_archivers_duty() {
     let _time = time::start(1);
     time::set_wall_at_zero(END.0 as i64);
     let data = Data::new(&World::calm(), None);
@@ -718,12 +718,12 @@ fn erasing_rewrites_the_older_formats_only_if_they_exist_and_are_the_archivers_d
         erase(&core, &data.fleet, duties).unwrap();
         lines.exists()
     };
-    assert!(!is_written(Duties::ArchiveAndOlderFormats));
+    assert!(!is_written(Duties::ArchiveAndLongTermFiles));
 
-    OlderFiles::update(&core).unwrap();
+    LongTermFiles::update(&core).unwrap();
     fs::remove_file(&lines).unwrap();
     assert!(!is_written(Duties::Archive));
-    assert!(is_written(Duties::ArchiveAndOlderFormats));
+    assert!(is_written(Duties::ArchiveAndLongTermFiles));
 }
 
 #[test]

@@ -154,7 +154,7 @@ fn a_backlog_is_summarised_before_any_of_it_is_deleted_and_the_report_says_if_so
         core.enforce_retention();
         assert!(core.archive.is_awaited.load(Ordering::Relaxed));
         data.archive();
-        OlderFiles::update(&core).unwrap();
+        LongTermFiles::update(&core).unwrap();
         let report = data.report(hours(0, 48), &Selection::default());
         assert_eq!((report.has_lost_results, report.outages.is_empty()), (is_lost, is_lost));
         assert!(!data.report(hours(93, 95), &Selection::default()).has_lost_results);
@@ -234,7 +234,7 @@ fn a_former_customers_records_and_address_go_when_others_of_that_age_have_gone()
             .store(data.path(), order);
     }
     let core = data.manager(1 << 30);
-    update(&core, &data.fleet, Duties::ArchiveAndOlderFormats);
+    update(&core, &data.fleet, Duties::ArchiveAndLongTermFiles);
     let mut cellar = History::reopen(data.path(), Id(2)).unwrap();
     for (segments, is_left) in [(3, true), (cellar.oldest_run().len() - 3, false)] {
         (0..segments).for_each(|_| _ = cellar.delete_oldest().unwrap());

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use super::*;
 use crate::manager::history::report::part::Row;
-use crate::manager::history::window::OlderFiles;
+use crate::manager::history::window::LongTermFiles;
 use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;
 use crate::manager::store::agent_state::AgentState;
@@ -158,7 +158,7 @@ fn outages_outlive_their_records() {
     let mut past: HistoryWindow<Charts> =
         HistoryWindow::read(data, &fleet, scope, NOW, |_, _, _, _| {}).unwrap();
     past.update_timelines(NOW);
-    past.older_files(NOW, &HistoryWindow::saved_days).save(data).unwrap();
+    past.long_term_files(NOW, &HistoryWindow::saved_days).save(data).unwrap();
 
     let mut history = History::open(data, Id(7), &made::name("attic")).unwrap();
     loop {
@@ -183,7 +183,7 @@ fn a_running_manager_restores_saved_outages_whose_file_is_damaged() {
     let core = Core::assemble(options, None).unwrap();
     std::fs::write(data.join("fleet.json"), customer_fleet(Some("acme"))).unwrap();
     core.load(&data.join("fleet.json")).unwrap();
-    OlderFiles::update(&core).unwrap();
+    LongTermFiles::update(&core).unwrap();
 
     let fleet = Arc::new(fleet());
     let report = || run(data, &fleet, SINCE, NOW).unwrap();
@@ -199,7 +199,7 @@ fn a_running_manager_restores_saved_outages_whose_file_is_damaged() {
     std::fs::write(data.join("sites.json"), "{").unwrap();
     let days =
         |past: &HistoryWindow<Charts>, target: &Name| past.days(target, NOW, &Selection::default());
-    past.updated_older_files(&core, &days).unwrap().save(data).unwrap();
+    past.updated_long_term_files(&core, &days).unwrap().save(data).unwrap();
     assert_eq!(site_outages(&report(), "attic"), ["line 900-800", "host 600-450"]);
 }
 
@@ -217,12 +217,12 @@ fn saved_timelines_are_not_replaced_while_one_of_their_files_cannot_be_read() {
     core.load(&data.join("fleet.json")).unwrap();
 
     std::fs::create_dir(data.join("days.json")).unwrap();
-    let error = OlderFiles::update(&core).unwrap_err().to_string();
+    let error = LongTermFiles::update(&core).unwrap_err().to_string();
     assert!(error.starts_with("read ") && !data.join("sites.json").exists(), "{error}");
 
     std::fs::remove_dir(data.join("days.json")).unwrap();
     std::fs::write(data.join("sites.json"), "{").unwrap();
-    OlderFiles::update(&core).unwrap();
+    LongTermFiles::update(&core).unwrap();
     assert_eq!(std::fs::read(data.join("sites.json.bad")).unwrap(), b"{");
 }
 
@@ -318,7 +318,7 @@ fn the_periods_and_traces_of_a_line_outlive_their_records() {
     let mut past: HistoryWindow<Charts> =
         HistoryWindow::read(data, &fleet, scope, NOW, |_, _, _, _| {}).unwrap();
     past.update_timelines(NOW);
-    past.older_files(NOW, &HistoryWindow::saved_days).save(data).unwrap();
+    past.long_term_files(NOW, &HistoryWindow::saved_days).save(data).unwrap();
     let mut history = History::open(data, Id(7), &made::name("attic")).unwrap();
     loop {
         history.delete_oldest().unwrap();

@@ -1,4 +1,4 @@
-//! The files that keep a year of timelines beside the archive, in the formats that preceded it.
+//! The long-term files, which keep outages and daily totals after the records and the archive have dropped them.
 //!
 //! They answer for time that has neither records nor an archived day, and keep that time however old it
 //! is, until retention deletes a later day of the archive. `days.json` also supplies the API with the
@@ -28,14 +28,14 @@ const COPIED_DAYS: u64 = 366;
 
 /// The contents of `days.json`, `sites.json` and `lines.json`.
 #[derive(Default)]
-pub struct OlderFiles {
+pub struct LongTermFiles {
     pub(super) days: DailyStats,
     pub(super) sites: SavedSites,
     /// Whether a part is empty only because its file was unusable.
     is_incomplete: bool,
 }
 
-impl OlderFiles {
+impl LongTermFiles {
     /// Reads the files. If one is unusable, the others still count.
     pub(super) fn read(&mut self, data: &Path, catalogue: &Catalogue) -> Result<()> {
         let days = DailyStats::read(data, catalogue).map(|days| self.days = days);
@@ -71,7 +71,7 @@ impl OlderFiles {
         let window = Span { from: first_copied_day(now).span().from, until: now };
         let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
         HistoryWindow::<ProbeCounts>::read(core.data(), &fleet, scope, now, |_, _, _, _| {})?
-            .updated_older_files(core, &HistoryWindow::saved_days)?
+            .updated_long_term_files(core, &HistoryWindow::saved_days)?
             .save(core.data())
     }
 }
@@ -93,23 +93,26 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     ///
     /// Fails while the files can't be read, because saving would replace them with what little the
     /// remaining records show.
-    pub fn updated_older_files(
+    pub fn updated_long_term_files(
         &mut self,
         core: &Core,
         days: &dyn Fn(&Self, &Name) -> Days,
-    ) -> Result<OlderFiles> {
+    ) -> Result<LongTermFiles> {
         if self.saved.is_incomplete {
-            OlderFiles::set_aside_damaged(&self.data)?;
+            LongTermFiles::set_aside_damaged(&self.data)?;
             self.saved.read(&self.data, &self.scope.catalogue)?;
         }
         let now = core.now();
         self.update_timelines(now);
         self.connections.extend(core.site_contexts(now));
-        let files = self.older_files(now, days);
-        Ok(OlderFiles { days: files.days.with_current_labels(&core.fleet().catalogue()), ..files })
+        let files = self.long_term_files(now, days);
+        Ok(LongTermFiles {
+            days: files.days.with_current_labels(&core.fleet().catalogue()),
+            ..files
+        })
     }
 
-    pub fn older_files(&self, now: Wall, days: &dyn Fn(&Self, &Name) -> Days) -> OlderFiles {
+    pub fn long_term_files(&self, now: Wall, days: &dyn Fn(&Self, &Name) -> Days) -> LongTermFiles {
         let mut sites = SavedSites::complete_until(now);
         let mut unarchived_of_fleet = Vec::new();
         for (agent, replays) in &self.replays {
@@ -131,6 +134,6 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             (target, days(self, &target.label), changes)
         });
         let days = self.saved.days.updated(now, targets, &Spans::new(unarchived_of_fleet));
-        OlderFiles { days, sites, is_incomplete: false }
+        LongTermFiles { days, sites, is_incomplete: false }
     }
 }
