@@ -1,63 +1,86 @@
-//! The Poly1305 one-time authenticator (RFC 8439, section 2.5).
+//! The Poly1305 one-time authenticator (RFC 8439, section 2.5), in constant time.
 //!
 //! The message's 16-byte blocks are the coefficients of a polynomial that is evaluated at a secret
 //! point modulo 2^130 - 5. A key must be used for only one message.
 
-use super::field::{Number, PrimeField, small};
+use super::limbs::{Mask, Number, add, add_multiple, subtract_constant};
 
 pub const BLOCK_LEN: usize = 16;
 
-const FIELD: PrimeField<4> = PrimeField::new([u64::MAX - 4, u64::MAX, 3, 0]);
+const PRIME: Number<3> = [u64::MAX - 4, u64::MAX, 3];
 
 pub struct Poly1305 {
-    /// The point `r` at which the polynomial is evaluated. It is in Montgomery form, so its
-    /// Montgomery product with an ordinary number is again an ordinary number.
-    point: Number<4>,
-    sum: Number<4>,
+    /// The point `r` at which the polynomial is evaluated. Clamping leaves each limb below 2^60,
+    /// and makes the second a multiple of 4.
+    point: Number<2>,
+    /// The value so far. It is only partly reduced: its highest limb is at most 4.
+    sum: Number<3>,
     /// The second half of the one-time key (`s` in the RFC), which is added to the result modulo
     /// 2^128.
-    mask: u128,
+    mask: Number<2>,
 }
 
 impl Poly1305 {
     /// Creates an authenticator from a one-time key, which consists of `r` (before clamping) and
     /// `s`.
     pub fn new(key: &[u8; 32]) -> Poly1305 {
-        let point = block(&key[..BLOCK_LEN]) & 0x0fff_fffc_0fff_fffc_0fff_fffc_0fff_ffff;
+        let halves = key.as_chunks().0;
+        let [low, high] = limbs(&halves[0]);
         Poly1305 {
-            point: FIELD.to_montgomery([point as u64, (point >> 64) as u64, 0, 0]),
-            sum: small(0),
-            mask: block(&key[BLOCK_LEN..]),
+            point: [low & 0x0fff_fffc_0fff_ffff, high & 0x0fff_fffc_0fff_fffc],
+            sum: [0; 3],
+            mask: limbs(&halves[1]),
         }
     }
 
     /// Absorbs `text`, zero-padded to a whole number of blocks.
     pub fn padded(&mut self, text: &[u8]) {
-        text.chunks(BLOCK_LEN).for_each(|chunk| self.add(block(chunk), 1));
+        let (blocks, rest) = text.as_chunks();
+        for block in blocks {
+            self.add(block, 1);
+        }
+        if !rest.is_empty() {
+            let mut block = [0; BLOCK_LEN];
+            block[..rest.len()].copy_from_slice(rest);
+            self.add(&block, 1);
+        }
     }
 
     /// Computes `sum = (sum + block) * point`, with `high_bit` as bit 128 of the block.
-    fn add(&mut self, block: u128, high_bit: u64) {
-        let sum = FIELD.sum(self.sum, [block as u64, (block >> 64) as u64, high_bit, 0]);
-        self.sum = FIELD.product(sum, self.point);
+    fn add(&mut self, block: &[u8; BLOCK_LEN], high_bit: u64) {
+        let [low, high] = limbs(block);
+        let ([h0, h1, h2], _) = add(&self.sum, &[low, high, high_bit]);
+        let [r0, r1] = self.point;
+        // 2^130 is 5 modulo the prime, so `r1 * 2^128` is `r1 / 4 * 5`.
+        let wrapped = (r1 >> 2) * 5;
+        // `h2` is at most 6, so its products fit in one limb, and the whole product in three.
+        let (product, _) = add_multiple(&[0, h2 * wrapped, h2 * r0], &[r0, r1, 0], h0);
+        let ([p0, p1, p2], _) = add_multiple(&product, &[wrapped, r0, 0], h1);
+        (self.sum, _) = add(&[p0, p1, p2 & 3], &[(p2 >> 2) * 5, 0, 0]);
     }
 
     pub fn tag(self) -> [u8; BLOCK_LEN] {
-        let value = u128::from(self.sum[0]) | u128::from(self.sum[1]) << 64;
-        value.wrapping_add(self.mask).to_le_bytes()
+        // The sum is less than twice the prime.
+        let (difference, borrow) = subtract_constant(&self.sum, &PRIME);
+        let [low, high, _] = Mask::new(borrow).select(&self.sum, &difference);
+        let ([low, high], _) = add(&[low, high], &self.mask);
+        (u128::from(high) << 64 | u128::from(low)).to_le_bytes()
     }
 }
 
-/// Reads up to 16 bytes as a little-endian integer.
-fn block(bytes: &[u8]) -> u128 {
-    let mut block = [0; BLOCK_LEN];
-    block[..bytes.len()].copy_from_slice(bytes);
-    u128::from_le_bytes(block)
+/// Reads a block as a little-endian number.
+#[inline(always)]
+fn limbs(block: &[u8; BLOCK_LEN]) -> Number<2> {
+    let number = u128::from_le_bytes(*block);
+    [number as u64, (number >> 64) as u64]
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{self as vectors, BRILLIG, KEY, SUBMISSION, hex, noise};
+    use super::super::limbs::bytes;
+    use super::super::tests::{
+        self as vectors, BRILLIG, KEY, SUBMISSION, extreme_number, hex, noise,
+    };
     use super::*;
 
     const ZEROS: &str = "00000000000000000000000000000000";
@@ -73,7 +96,7 @@ mod tests {
             let mut block = [0; BLOCK_LEN];
             block[..text.len() - whole].copy_from_slice(&text[whole..]);
             block[text.len() - whole] = 1;
-            sum.add(u128::from_le_bytes(block), 0);
+            sum.add(&block, 0);
         }
         sum.tag()
     }
@@ -162,7 +185,7 @@ mod tests {
     /// A number of up to 144 bits, lowest byte first.
     type Bits = [u8; 18];
 
-    /// `a + b` modulo the prime, 2^130 - 5. Both are below it, so it is subtracted at most once.
+    /// `a + b` modulo the prime, 2^130 - 5. Both are below it, so it is subtract_constanted at most once.
     fn add(a: Bits, b: Bits) -> Bits {
         let mut sum = [0; 18];
         let mut carry = 0;
@@ -254,6 +277,15 @@ mod tests {
                     assert_eq!(poly1305(&key, text), by_bits(&key, text), "{first} {lowest}");
                 }
             }
+        }
+    }
+
+    #[test]
+    fn tags_of_extreme_limbs_match_bitwise_arithmetic() {
+        for seed in 0..200 {
+            let key = bytes(&extreme_number::<4>(seed)).try_into().unwrap();
+            let text = bytes(&extreme_number::<8>(1000 + seed));
+            assert_eq!(poly1305(&key, &text), by_bits(&key, &text), "{seed}");
         }
     }
 

@@ -3,9 +3,9 @@
 //! All inputs are public, so this code need not run in constant time.
 
 use super::curve::{P256, P384};
+use super::curve25519::ed25519;
 use super::sha2::Hash;
 
-mod ed25519;
 mod rsa;
 
 pub use rsa::strip_leading_zeros;

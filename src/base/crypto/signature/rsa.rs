@@ -1,12 +1,13 @@
 //! RSA signature verification (RFC 8017).
 
-use super::super::field::{PrimeField, bytes, number, reversed};
+use super::super::limbs::{bytes, fill, reversed};
+use super::super::modulus::Modulus;
 use super::super::sha2::Hash;
 use super::Scheme;
 use std::ops::RangeInclusive;
 
-/// The supported key sizes. Old devices still use 1024-bit keys. Keys above 4096 bits are rare,
-/// slow to verify and would need too much stack.
+/// The supported key sizes. Old devices still use 1024-bit keys. Keys above 4096 bits are rare
+/// and slow to verify.
 pub const MODULUS_BITS: RangeInclusive<usize> = 1024..=4096;
 
 /// Verifies an RSA signature. `key` holds the modulus and the exponent. Returns `false` if `scheme`
@@ -22,10 +23,8 @@ pub fn verify(key: [&[u8]; 2], scheme: Scheme, message: &[u8], signature: &[u8])
     if !is_valid_key || !is_in_range || exponent == [1] || exponent.len() > 8 {
         return false;
     }
-    let encoded = match modulus.len() {
-        0..=256 => power::<32>(signature, exponent, modulus),
-        _ => power::<64>(signature, exponent, modulus),
-    };
+    let power = Modulus::new(&limbs(modulus)).power(&limbs(signature), limbs(exponent)[0]);
+    let encoded = reversed(&bytes(&power)[..modulus.len()]);
     match scheme {
         Scheme::Pkcs1(hash) => encoded == pkcs1(&hash.digest(message), modulus.len()),
         Scheme::Pss(hash) => is_pss(hash, &hash.digest(message), &encoded, bits),
@@ -37,12 +36,11 @@ pub fn strip_leading_zeros(number: &[u8]) -> &[u8] {
     &number[number.iter().take_while(|byte| **byte == 0).count()..]
 }
 
-/// Computes `signature ^ exponent % modulus` as big-endian bytes of the modulus's length.
-fn power<const N: usize>(signature: &[u8], exponent: &[u8], modulus: &[u8]) -> Vec<u8> {
-    let field = PrimeField::<N>::new(number(&reversed(modulus)));
-    let signature = field.to_montgomery(number(&reversed(signature)));
-    let power = field.power(signature, &number::<1>(&reversed(exponent)));
-    reversed(&bytes(&field.to_standard(power))[..modulus.len()])
+/// Parses a big-endian number.
+fn limbs(number: &[u8]) -> Vec<u64> {
+    let mut limbs = vec![0; number.len().div_ceil(8)];
+    fill(&mut limbs, &reversed(number));
+    limbs
 }
 
 /// Builds the only valid EMSA-PKCS1-v1_5 encoding of `digest` in `len` bytes (section 9.2).

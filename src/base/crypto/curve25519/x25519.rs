@@ -1,68 +1,66 @@
 //! X25519 Diffie-Hellman key agreement (RFC 7748, section 5), in constant time.
 
-use super::field::{Number, PrimeField, bytes, number, select, small};
+use super::super::hmac::constant_time_eq;
+use super::super::limbs::{Mask, Number, bit, number};
+use super::edwards::Point;
+use super::field::Element;
 
-const FIELD: PrimeField<4> = PrimeField::new([u64::MAX - 18, u64::MAX, u64::MAX, u64::MAX >> 1]);
 /// The curve constant (A - 2) / 4.
-const A24: Number<4> = small(121_665);
-/// The u-coordinate of the base point.
-const BASE: Number<4> = small(9);
+const A24: u32 = 121_665;
 
 /// Computes the public key for a secret key, which may be any 32 random bytes.
 pub fn x25519_public(secret: &[u8; 32]) -> [u8; 32] {
-    multiply(secret, BASE)
+    Point::base_multiple(&clamp(secret)).montgomery_u().to_bytes()
 }
 
 /// Computes the shared secret. Returns `None` if the peer's key has low order, which would make the
 /// secret all zeros.
 pub fn x25519_shared(secret: &[u8; 32], theirs: &[u8; 32]) -> Option<[u8; 32]> {
-    let mut theirs = *theirs;
-    theirs[31] &= 127;
-    let shared = multiply(secret, number(&theirs));
-    let is_zero = shared.iter().fold(0, |all, byte| all | byte) == 0;
-    (!is_zero).then_some(shared)
+    let shared = multiply(&clamp(secret), Element::from_bytes(theirs)).to_bytes();
+    (!constant_time_eq(&shared, &[0; 32])).then_some(shared)
 }
 
-/// Multiplies `point` by the clamped secret with a Montgomery ladder, which performs the same
-/// operations for every scalar. The variable names follow the RFC.
-fn multiply(secret: &[u8; 32], point: Number<4>) -> [u8; 32] {
+/// Converts a secret key to a scalar, which is a multiple of 8 with exactly 255 bits.
+fn clamp(secret: &[u8; 32]) -> Number<4> {
     let mut scalar = *secret;
     scalar[0] &= 248;
     scalar[31] = scalar[31] & 127 | 64;
-    let square = |a| FIELD.product(a, a);
-    let x1 = FIELD.to_montgomery(point);
-    let a24 = FIELD.to_montgomery(A24);
-    let mut x2 = FIELD.one;
-    let mut z2 = small(0);
+    number(&scalar)
+}
+
+/// Multiplies the point with the u-coordinate `x1` by a clamped scalar. The Montgomery ladder
+/// performs the same operations for every scalar. The variable names follow the RFC.
+fn multiply(scalar: &Number<4>, x1: Element) -> Element {
+    let mut x2 = Element::ONE;
+    let mut z2 = Element::ZERO;
     let mut x3 = x1;
-    let mut z3 = FIELD.one;
+    let mut z3 = Element::ONE;
     for t in (0..255).rev() {
-        let mask = 0u64.wrapping_sub(u64::from(scalar[t / 8] >> (t % 8) & 1));
-        (x2, x3) = (select(mask, x3, x2), select(mask, x2, x3));
-        (z2, z3) = (select(mask, z3, z2), select(mask, z2, z3));
-        let a = FIELD.sum(x2, z2);
-        let b = FIELD.difference(x2, z2);
-        let c = FIELD.sum(x3, z3);
-        let d = FIELD.difference(x3, z3);
-        let da = FIELD.product(d, a);
-        let cb = FIELD.product(c, b);
-        let aa = square(a);
-        let bb = square(b);
-        let e = FIELD.difference(aa, bb);
-        x3 = square(FIELD.sum(da, cb));
-        z3 = FIELD.product(x1, square(FIELD.difference(da, cb)));
-        x2 = FIELD.product(aa, bb);
-        z2 = FIELD.product(e, FIELD.sum(aa, FIELD.product(a24, e)));
-        (x2, x3) = (select(mask, x3, x2), select(mask, x2, x3));
-        (z2, z3) = (select(mask, z3, z2), select(mask, z2, z3));
+        let a = x2 + z2;
+        let b = x2 - z2;
+        let c = x3 + z3;
+        let d = x3 - z3;
+        // The RFC swaps the two points here. Their sum doesn't depend on their order, so it is
+        // enough to select the one that is doubled.
+        let swap = Mask::new(bit(scalar, t) != bit(scalar, t + 1));
+        let aa = Element::select(swap, &c, &a).square();
+        let bb = Element::select(swap, &d, &b).square();
+        let da = d * a;
+        let cb = c * b;
+        let e = aa - bb;
+        x3 = (da + cb).square();
+        z3 = x1 * (da - cb).square();
+        x2 = aa * bb;
+        z2 = e * aa.add_multiple(&e, A24);
     }
-    let shared = bytes(&FIELD.to_standard(FIELD.product(x2, FIELD.inverse(z2))));
-    shared.try_into().expect("32 bytes")
+    // The scalar is even, so no final swap is needed.
+    x2 * z2.inverse()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{array, hex};
+    use super::super::super::limbs::bytes;
+    use super::super::super::tests::{array, extreme_number, hex, noise};
     use super::*;
 
     #[test]
@@ -96,6 +94,19 @@ mod tests {
             hex(&secret),
             "684cf59ba83309552800ef566f2f4d3c1c3887c49360e3875f2eb94d99532c51"
         );
+    }
+
+    #[test]
+    fn public_keys_from_the_table_match_the_ladder() {
+        let base = Element([9, 0, 0, 0]).to_bytes();
+        let mut secrets = vec![vec![0; 32], vec![0xff; 32]];
+        for seed in 0..40 {
+            secrets.extend([noise(32, seed), bytes(&extreme_number::<4>(seed))]);
+        }
+        for secret in secrets {
+            let secret = secret.try_into().unwrap();
+            assert_eq!(Some(x25519_public(&secret)), x25519_shared(&secret, &base), "{secret:x?}");
+        }
     }
 
     /// Project Wycheproof's cases for X25519 (Apache License 2.0): secret, point, result.
