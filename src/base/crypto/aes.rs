@@ -3,6 +3,8 @@
 //! Lookup tables would be indexed by secrets and leak them through cache timing. Instead, each word
 //! holds the same bit of many bytes, so that one logical operation processes 16 blocks at once.
 
+use super::unroll::unroll;
+
 pub type Block = [u8; 16];
 
 /// The number of blocks that are encrypted at once.
@@ -24,21 +26,21 @@ pub struct Aes {
 impl Aes {
     /// Expands a key of 16 or 32 bytes.
     pub fn new(key: &[u8]) -> Aes {
-        let mut rounds = Vec::new();
-        for words in expand_key(key).as_chunks::<4>().0 {
-            let block = std::array::from_fn(|index| words[index / 4].to_le_bytes()[index % 4]);
-            rounds.push(to_bitsliced(&[block; BLOCKS]));
-        }
-        Aes { rounds }
+        Aes { rounds: expand_key(key).as_chunks().0.iter().map(slice_round_key).collect() }
     }
 
     pub fn encrypt(&self, blocks: &[Block; BLOCKS]) -> [Block; BLOCKS] {
         let last = self.rounds.len() - 1;
-        let mut state = add(&to_bitsliced(blocks), &self.rounds[0]);
-        for key in &self.rounds[1..last] {
-            state = add(&mix_columns(&substitute_and_shift(&state)), key);
+        let mut state = to_bitsliced(blocks);
+        add(&mut state, &self.rounds[0]);
+        for (round, key) in self.rounds.iter().enumerate().skip(1) {
+            substitute_and_shift(&mut state);
+            if round < last {
+                state = mix_columns(&state);
+            }
+            add(&mut state, key);
         }
-        from_bitsliced(&add(&substitute_and_shift(&state), &self.rounds[last]))
+        from_bitsliced(state)
     }
 }
 
@@ -65,69 +67,118 @@ fn expand_key(key: &[u8]) -> Vec<u32> {
 }
 
 fn substitute_word(word: u32) -> u32 {
-    transpose(&substitute(&transpose(&[word.into(), 0, 0, 0, 0, 0, 0, 0])))[0] as u32
+    // Only the lowest bit of each byte is used in these bit planes.
+    let mut planes = [0; 8];
+    unroll!(for bit in 0..8 {
+        planes[bit] = u64::from(word >> bit);
+    });
+    let planes = substitute(&planes);
+    let mut substituted = 0;
+    unroll!(for bit in 0..8 {
+        substituted |= (planes[bit] as u32 & 0x0101_0101) << bit;
+    });
+    substituted
+}
+
+/// Converts the four columns of a round key to bit planes, with the same key for every block.
+fn slice_round_key(columns: &[u32; 4]) -> Sliced {
+    let mut sliced = [[0; 8]; 4];
+    for (row, planes) in sliced.iter_mut().enumerate() {
+        let mut bytes = 0;
+        for (column, word) in columns.iter().enumerate() {
+            bytes |= u64::from(word >> (8 * row) & 0xff) << (BLOCKS * column);
+        }
+        for (bit, plane) in planes.iter_mut().enumerate() {
+            *plane = (bytes >> bit & 0x0001_0001_0001_0001) * 0xffff;
+        }
+    }
+    sliced
 }
 
 fn to_bitsliced(blocks: &[Block; BLOCKS]) -> Sliced {
-    std::array::from_fn(|row| {
-        transpose(&std::array::from_fn(|word| {
-            let byte = |index: usize| blocks[index % 2 * 8 + word][index / 2 * 4 + row];
-            u64::from_le_bytes(std::array::from_fn(byte))
-        }))
-    })
+    let mut state = [[0; 8]; 4];
+    for (row, words) in state.iter_mut().enumerate() {
+        for (word, bytes) in words.iter_mut().enumerate() {
+            unroll!(for index in 0..8 {
+                *bytes |=
+                    u64::from(blocks[index % 2 * 8 + word][index / 2 * 4 + row]) << (8 * index);
+            });
+        }
+        transpose(words);
+    }
+    state
 }
 
 /// Converts the bitsliced state back to blocks.
-fn from_bitsliced(state: &Sliced) -> [Block; BLOCKS] {
-    let rows: [[[u8; 8]; 8]; 4] =
-        std::array::from_fn(|row| transpose(&state[row]).map(u64::to_le_bytes));
-    std::array::from_fn(|block| {
-        std::array::from_fn(|index| rows[index % 4][block % 8][index / 4 * 2 + block / 8])
-    })
+fn from_bitsliced(mut state: Sliced) -> [Block; BLOCKS] {
+    let mut blocks = [[0; 16]; BLOCKS];
+    for (row, words) in state.iter_mut().enumerate() {
+        transpose(words);
+        for (word, bytes) in words.iter().enumerate() {
+            unroll!(for index in 0..8 {
+                blocks[index % 2 * 8 + word][index / 2 * 4 + row] = (bytes >> (8 * index)) as u8;
+            });
+        }
+    }
+    blocks
 }
 
 /// Transposes 8x8 bit matrices: in each byte position, bit `a` of word `b` is swapped with bit `b`
 /// of word `a`.
-fn transpose(words: &Slices) -> Slices {
-    let words = swap_bits(words, 1, 0x5555_5555_5555_5555);
-    let words = swap_bits(&words, 2, 0x3333_3333_3333_3333);
-    swap_bits(&words, 4, 0x0f0f_0f0f_0f0f_0f0f)
+fn transpose(words: &mut Slices) {
+    swap_bits(words, 1, 0x5555_5555_5555_5555);
+    swap_bits(words, 2, 0x3333_3333_3333_3333);
+    swap_bits(words, 4, 0x0f0f_0f0f_0f0f_0f0f);
 }
 
 /// One step of the transposition: swaps groups of `width` bits between words that are `width`
 /// apart. `low` selects the lower group of each pair.
-fn swap_bits(words: &Slices, width: usize, low: u64) -> Slices {
-    std::array::from_fn(|index| match index & width {
-        0 => words[index] & low | (words[index + width] & low) << width,
-        _ => words[index] & !low | words[index - width] >> width & low,
-    })
+fn swap_bits(words: &mut Slices, width: usize, low: u64) {
+    for index in 0..8 {
+        if index & width == 0 {
+            let differing = (words[index] >> width ^ words[index + width]) & low;
+            words[index] ^= differing << width;
+            words[index + width] ^= differing;
+        }
+    }
 }
 
-fn add(a: &Sliced, b: &Sliced) -> Sliced {
-    std::array::from_fn(|row| std::array::from_fn(|bit| a[row][bit] ^ b[row][bit]))
+fn add(state: &mut Sliced, key: &Sliced) {
+    for (planes, key) in state.iter_mut().zip(key) {
+        unroll!(for bit in 0..8 {
+            planes[bit] ^= key[bit];
+        });
+    }
 }
 
 /// Applies the SubBytes and ShiftRows steps.
-fn substitute_and_shift(state: &Sliced) -> Sliced {
-    std::array::from_fn(|row| {
-        substitute(&state[row]).map(|bits| bits.rotate_right(row as u32 * 16))
-    })
+fn substitute_and_shift(state: &mut Sliced) {
+    for (row, planes) in state.iter_mut().enumerate() {
+        let substituted = substitute(planes);
+        unroll!(for bit in 0..8 {
+            planes[bit] = substituted[bit].rotate_right(row as u32 * 16);
+        });
+    }
 }
 
 /// Applies the MixColumns step.
 fn mix_columns(state: &Sliced) -> Sliced {
-    // XOR each row of the AES state with the next row, wrapping around at the end.
-    let sums: Sliced = std::array::from_fn(|row| {
-        std::array::from_fn(|bit| state[row][bit] ^ state[(row + 1) % 4][bit])
-    });
-    std::array::from_fn(|row| {
-        let [a, b, c, d, e, f, g, h] = sums[row];
+    let mut mixed = [[0; 8]; 4];
+    for (row, planes) in mixed.iter_mut().enumerate() {
+        let next = &state[(row + 1) % 4];
+        let mut sum = [0; 8];
+        unroll!(for bit in 0..8 {
+            sum[bit] = state[row][bit] ^ next[bit];
+        });
+        let [a, b, c, d, e, f, g, h] = sum;
         // Multiply by x in GF(256), reducing with x^8 = x^4 + x^3 + x + 1.
         let double = [h, a ^ h, b, c ^ h, d ^ h, e, f, g];
-        let next = &state[(row + 1) % 4];
-        let rest = &sums[(row + 2) % 4];
-        std::array::from_fn(|bit| double[bit] ^ next[bit] ^ rest[bit])
-    })
+        unroll!(for bit in 0..8 {
+            let rest = state[(row + 2) % 4][bit] ^ state[(row + 3) % 4][bit];
+            planes[bit] = double[bit] ^ next[bit] ^ rest;
+        });
+    }
+    mixed
 }
 
 /// Applies the S-box: inversion in GF(256) followed by an affine map.
@@ -158,6 +209,7 @@ fn substitute(&[a, b, c, d, e, f, g, h]: &Slices) -> Slices {
 }
 
 /// Multiplies in GF(16).
+#[inline(always)]
 fn product(a: Half, b: Half) -> Half {
     let fourth = a[1] & b[3] ^ a[2] & b[2] ^ a[3] & b[1];
     let fifth = a[2] & b[3] ^ a[3] & b[2];

@@ -46,11 +46,20 @@ impl ChaCha20 {
     /// block is discarded.
     pub fn apply(&mut self, text: &mut [u8]) {
         for chunk in text.chunks_mut(BLOCK_LEN) {
-            let block = self.block();
-            for (byte, key) in chunk.iter_mut().zip(block) {
-                *byte ^= key;
-            }
+            xor_keystream(chunk, &self.block());
         }
+    }
+}
+
+/// XORs `text` with the start of `keystream`, which must be at least as long.
+pub fn xor_keystream(text: &mut [u8], keystream: &[u8]) {
+    let (keys, last_keys) = keystream[..text.len()].as_chunks();
+    let (words, last_bytes) = text.as_chunks_mut();
+    for (word, key) in words.iter_mut().zip(keys) {
+        *word = (u64::from_ne_bytes(*word) ^ u64::from_ne_bytes(*key)).to_ne_bytes();
+    }
+    for (byte, key) in last_bytes.iter_mut().zip(last_keys) {
+        *byte ^= key;
     }
 }
 
@@ -76,6 +85,7 @@ fn permute(mut state: Words) -> Words {
     state
 }
 
+#[inline(always)]
 fn quarter_round(state: &mut Words, a: usize, b: usize, c: usize, d: usize) {
     step(state, a, b, d, 16);
     step(state, c, d, b, 12);
@@ -84,6 +94,7 @@ fn quarter_round(state: &mut Words, a: usize, b: usize, c: usize, d: usize) {
 }
 
 /// Performs one step of a quarter round: `a += b; d ^= a; d <<<= rotation`.
+#[inline(always)]
 fn step(state: &mut Words, a: usize, b: usize, d: usize, rotation: u32) {
     state[a] = state[a].wrapping_add(state[b]);
     state[d] = (state[d] ^ state[a]).rotate_left(rotation);

@@ -108,32 +108,34 @@ fn for_each_block(message: &[u8], len: usize, mut compress: impl FnMut(&[u8])) {
 macro_rules! compression {
     ($name:ident, $word:ty, $rounds:literal, $constant:expr, $rotations:expr) => {
         fn $name(state: &mut [$word; 8], block: &[u8]) {
-            let xor_rotations =
-                |x: $word, by: [u32; 2]| x.rotate_right(by[0]) ^ x.rotate_right(by[1]);
             let [big0, big1, small0, small1]: [[u32; 3]; 4] = $rotations;
-            let big_sigma =
-                |x: $word, [a, b, c]: [u32; 3]| xor_rotations(x, [a, b]) ^ x.rotate_right(c);
-            let small_sigma = |x: $word, [a, b, c]: [u32; 3]| xor_rotations(x, [a, b]) ^ x >> c;
+            // XORs `x` rotated by `a` and by `b`. Nesting the rotations saves a copy of `x`.
+            let xor_rotations = |x: $word, a, b| (x.rotate_right(b - a) ^ x).rotate_right(a);
+            let big_sigma = |x: $word, [a, b, c]: [u32; 3]| {
+                (xor_rotations(x, b - a, c - a) ^ x).rotate_right(a)
+            };
+            let small_sigma = |x: $word, [a, b, c]: [u32; 3]| xor_rotations(x, a, b) ^ x >> c;
             let mut words = [0; $rounds];
-            for (word, bytes) in words.iter_mut().zip(block.chunks_exact(size_of::<$word>())) {
-                *word = bytes.iter().fold(0, |word, byte| word << 8 | <$word>::from(*byte));
-            }
-            for t in 16..$rounds {
-                words[t] = small_sigma(words[t - 15], small0)
-                    .wrapping_add(words[t - 16])
-                    .wrapping_add(small_sigma(words[t - 2], small1))
-                    .wrapping_add(words[t - 7]);
+            for (word, bytes) in words.iter_mut().zip(block.as_chunks().0) {
+                *word = <$word>::from_be_bytes(*bytes);
             }
             let [mut a, mut b, mut c, mut d, mut e, mut f, mut g, mut h] = *state;
             // The compiler unrolls the inner loop, after which the eight variables needn't be moved.
             for group in 0..$rounds / 8 {
                 for round in 0..8 {
                     let t = group * 8 + round;
+                    // The CPU can extend the message while it waits for the previous round.
+                    if group + 2 < $rounds / 8 {
+                        words[t + 16] = small_sigma(words[t + 1], small0)
+                            .wrapping_add(words[t])
+                            .wrapping_add(small_sigma(words[t + 14], small1))
+                            .wrapping_add(words[t + 9]);
+                    }
                     let choice = (e & f) ^ (!e & g);
                     let constant: $word = $constant(t);
                     let t1 = h.wrapping_add(big_sigma(e, big1)).wrapping_add(choice);
                     let t1 = t1.wrapping_add(constant).wrapping_add(words[t]);
-                    let majority = (a & b) ^ (a & c) ^ (b & c);
+                    let majority = ((a ^ b) & (b ^ c)) ^ b;
                     (h, g, f, e) = (g, f, e, d.wrapping_add(t1));
                     (d, c, b, a) =
                         (c, b, a, t1.wrapping_add(big_sigma(a, big0)).wrapping_add(majority));

@@ -2,7 +2,9 @@
 //! support ChaCha20-Poly1305.
 
 use super::aes::{Aes, BLOCKS, Block};
+use super::chacha20::xor_keystream;
 use super::hmac::constant_time_eq;
+use super::unroll::unroll;
 
 /// A mask that selects every fifth bit. When two masked numbers are multiplied as integers, the
 /// carries fall into the unselected bits, so the selected bits hold the carry-less product.
@@ -48,9 +50,10 @@ impl Keystream<'_> {
     /// Encrypts or decrypts `text` in place.
     fn apply(&self, text: &mut [u8]) {
         let (start, rest) = text.split_at_mut(text.len().min((BLOCKS - 2) * 16));
-        xor_keystream(start, &self.first[2..]);
+        xor_keystream(start, self.first[2..].as_flattened());
         for (count, chunk) in (1..).zip(rest.chunks_mut(BLOCKS * 16)) {
-            xor_keystream(chunk, &self.aes.encrypt(&counters(self.nonce, count * BLOCKS as u32)));
+            let blocks = self.aes.encrypt(&counters(self.nonce, count * BLOCKS as u32));
+            xor_keystream(chunk, blocks.as_flattened());
         }
     }
 
@@ -76,12 +79,6 @@ fn counters(nonce: &[u8; 12], from: u32) -> [Block; BLOCKS] {
     })
 }
 
-fn xor_keystream(text: &mut [u8], keys: &[Block]) {
-    for (byte, key) in text.iter_mut().zip(keys.as_flattened()) {
-        *byte ^= key;
-    }
-}
-
 /// Multiplies in GF(2^128), with GCM's bit order: the most significant bit is the constant term.
 fn multiply(a: u128, b: u128) -> u128 {
     // Karatsuba multiplication of the 64-bit halves.
@@ -103,11 +100,17 @@ fn multiply(a: u128, b: u128) -> u128 {
 
 /// Multiplies two polynomials over GF(2).
 fn carryless_multiply(a: u64, b: u64) -> u128 {
-    let sparse = |x: u64, at: usize| u128::from(x & (SPARSE as u64) << at);
-    (0..5).fold(0, |product, at| {
-        let sums = (0..5).map(|of_a| sparse(a, of_a) * sparse(b, (at + 5 - of_a) % 5));
-        product ^ sums.fold(0, |sum, part| sum ^ part) & SPARSE << at
-    })
+    let mut product = 0;
+    unroll!(for offset in 0..5 {
+        let mut sum = 0;
+        unroll!(for a_offset in 0..5 {
+            let a_bits = a & (SPARSE as u64) << a_offset;
+            let b_bits = b & (SPARSE as u64) << ((offset + 5 - a_offset) % 5);
+            sum ^= u128::from(a_bits) * u128::from(b_bits);
+        });
+        product |= sum & SPARSE << offset;
+    });
+    product
 }
 
 #[cfg(test)]
