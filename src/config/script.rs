@@ -4,6 +4,7 @@
 //! and has separate keys for TLS; [`Exchange::expand`] converts these to steps. An HTTP preset is
 //! the exception: it becomes an [`HttpCheck`], and its script contains at most a TLS handshake.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::HTTP_KEYS;
@@ -15,7 +16,7 @@ use crate::base::secret::{Environment, Secrecy, Written, hide_sent};
 use crate::base::text::{Join, closest_match};
 use crate::base::units::{Family, HostPort, is_host};
 use crate::model::http::HttpCheck;
-use crate::model::script::preset::{NAMES, Preset, is_preset_data};
+use crate::model::script::preset::{MAIL_NAMES, NAMES, Preset, is_preset_data};
 use crate::model::script::{
     CertRule, Expect, PATTERNS_MAX, STEPS_MAX, Script, StartTls, Step, escape, unescape,
 };
@@ -38,6 +39,8 @@ pub struct Exchange {
     pub script: Option<FleetScript>,
     /// Whether the connection starts with TLS without `tls`, because of the target's other keys.
     pub is_tls_implied: bool,
+    /// Whether those keys make a mail preset use STARTTLS if the server offers it.
+    pub tries_starttls: bool,
 }
 
 /// When the TLS handshake starts.
@@ -111,6 +114,10 @@ impl Exchange {
         }
     }
 
+    pub fn has_mail_preset(&self) -> bool {
+        matches!(&self.script, Some(FleetScript::Preset(it)) if MAIL_NAMES.contains(&it.name))
+    }
+
     /// Returns what a probe sends that may be secret, as it is written in the fleet file.
     pub fn written_values(&self) -> Vec<Written<'_>> {
         match &self.script {
@@ -143,11 +150,19 @@ impl Exchange {
     ) {
         let Some(check) = self.http_check(environment) else {
             settings.script = self.expand(address);
-            settings.has_client_defaults = settings.script.has_tls();
+            settings.has_client_defaults = settings.script.has_tls() || self.tries_starttls;
             return;
         };
         if self.uses_tls() {
-            settings.script.steps = vec![Step::Tls(self.start_tls(address))];
+            let mut tls = self.start_tls(address);
+            // An IP address names no site, so the server would show its default certificate.
+            let site = check.site_in_header().filter(|site| is_host(site));
+            if let Some(site) =
+                site.filter(|it| tls.host.is_empty() && it.parse::<IpAddr>().is_err())
+            {
+                tls.host = site.to_string();
+            }
+            settings.script.steps = vec![Step::Tls(tls)];
         } else {
             settings.redirect_cert = self.cert;
         }
@@ -156,13 +171,7 @@ impl Exchange {
     }
 
     fn start_tls(&self, address: &HostPort) -> StartTls {
-        let host = match &self.server_name {
-            Some(name) => name.clone(),
-            // Certificates rarely list IP addresses, so don't check the certificate's name if the
-            // host is an IP address.
-            None if address.literal().is_some() => String::new(),
-            None => address.host.to_string(),
-        };
+        let host = self.server_name.clone().unwrap_or(StartTls::for_address(address).host);
         StartTls { host, cert: self.cert }
     }
 
@@ -198,7 +207,7 @@ fn read_tls(cx: &mut ParseContext<'_, '_>) -> Option<TlsMode> {
     }
 }
 
-fn write_tls(begin: &TlsMode) -> String {
+pub fn write_tls(begin: &TlsMode) -> String {
     match begin {
         TlsMode::Implicit => "true".to_string(),
         TlsMode::StartTls => quote("starttls"),
@@ -458,6 +467,7 @@ pub fn script_json(script: &Script) -> String {
 mod tests {
     use crate::config::settings;
     use crate::fleet::{KeyRule, parse_fleet};
+    use crate::model::script::Step;
 
     #[test]
     fn the_former_defaults_are_saved_if_they_are_set() {
@@ -465,6 +475,56 @@ mod tests {
             "script": {"preset": "http", "redirects": "same-host"}}]}"#;
         let saved = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap().to_json();
         assert!(saved.contains("\"warn\"") && saved.contains("\"same-host\""), "{saved}");
+    }
+
+    /// Describes when the agent starts TLS for `target`, and for which name.
+    fn handshake(target: &str) -> String {
+        let text = format!(r#"{{"defaults": {{"cert_days": 7}}, "targets": [{{{target}}}]}}"#);
+        let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        assert_eq!(parse_fleet(fleet.to_json().as_bytes(), KeyRule::Waived).unwrap(), fleet);
+        let target = fleet.targets().next().unwrap();
+        let steps = target.script.steps.iter().enumerate();
+        let mut handshakes = steps.filter_map(|(index, step)| match step {
+            Step::Tls(tls) if index == 0 => Some(format!("tls {}", tls.host)),
+            Step::Tls(tls) => Some(format!("starttls {}", tls.host)),
+            _ => None,
+        });
+        let otherwise = if target.may_use_tls() { "if offered" } else { "never" };
+        handshakes.next().unwrap_or(otherwise.to_string())
+    }
+
+    #[test]
+    fn a_mail_check_starts_tls_as_its_scheme_and_its_own_keys_say() {
+        for (target, expected) in [
+            (r#""address": "submission://h""#, "starttls h"),
+            (r#""address": "h", "type": "submission""#, "starttls h"),
+            (r#""address": "submission://h", "tls": "starttls""#, "starttls h"),
+            (r#""address": "submission://h:465", "tls": true"#, "tls h"),
+            (r#""address": "submission://h", "tls": false"#, "never"),
+            (r#""address": "submission://h", "tls": false, "cert_days": 30"#, "never"),
+            (r#""address": "smtp://h""#, "never"),
+            (r#""address": "smtp://h", "cert_days": 0"#, "never"),
+            (r#""address": "smtp://h", "cert_days": 30"#, "if offered"),
+            (r#""address": "h:110", "script": "pop3", "cert_days": 30"#, "if offered"),
+            (r#""address": "imap://h", "cert_days": 30, "tls": false"#, "never"),
+            (r#""address": "ssh://h", "cert_days": 30"#, "never"),
+        ] {
+            assert_eq!(handshake(target), expected, "{target}");
+        }
+    }
+
+    #[test]
+    fn a_host_header_names_the_site_at_an_ip_address() {
+        for (keys, header, expected) in [
+            (r#""address": "https://10.0.0.7""#, "shop.test:8443", "tls shop.test"),
+            (r#""address": "https://10.0.0.7", "server_name": "lb""#, "shop.test", "tls lb"),
+            (r#""address": "https://10.0.0.7""#, "10.0.0.8", "tls "),
+            (r#""address": "https://10.0.0.7""#, "no name", "tls "),
+            (r#""address": "https://origin.test""#, "shop.test", "tls origin.test"),
+        ] {
+            let target = format!(r#"{keys}, "headers": {{"host": "{header}"}}"#);
+            assert_eq!(handshake(&target), expected, "{target}");
+        }
     }
 
     #[test]

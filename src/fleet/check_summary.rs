@@ -26,6 +26,8 @@ impl FleetTarget {
         }
         if self.exchange.uses_tls() {
             conditions.push("a TLS handshake".to_string());
+        } else if self.exchange.tries_starttls {
+            conditions.push("a TLS handshake if the server offers one".to_string());
         }
         match &self.exchange.script {
             Some(FleetScript::Preset(preset)) => {

@@ -60,7 +60,10 @@ impl Fleet {
         for rule in &self.export {
             warn("export", &rule.name, rule.check_environment(environment).err());
         }
-        for target in self.targets.iter().filter(|target| target.has_credentials()) {
+        // A check with a mistake is disabled in any environment.
+        for target in
+            self.targets.iter().filter(|it| it.has_credentials() && it.mistakes().is_empty())
+        {
             let check = target.exchange.http_check(environment);
             warn("target", &target.name, check.and_then(|check| check.disabled));
         }

@@ -65,8 +65,8 @@ pub(crate) use import::{
 pub(crate) use import::{Service, SkipReason, parse_service_list};
 pub(crate) use settings::{Defaults, PageSettings, Settings};
 pub(crate) use target_address::{
-    SCHEMES_HINT, default_name_for, has_udp_scheme, parse_typed_address, require_interface,
-    unspoken_scheme, url_problem,
+    SCHEMES_HINT, UDP_PORTS, default_name_for, has_udp_scheme, parse_typed_address,
+    require_interface, unspoken_scheme, url_problem,
 };
 pub(crate) use targets::FleetTarget;
 pub(crate) use written_secrets::WrittenSecrets;

@@ -7,7 +7,7 @@ use crate::base::secret::{split_login, split_user_info};
 use crate::base::text::http::split_authority;
 use crate::base::text::{closest_match, truncate};
 use crate::base::units::{
-    Host, HostPort, encode_non_ascii, host_to_ascii, percent_encode, refuse_variable_in_host,
+    Host, HostPort, encode_non_ascii, host_to_ascii, percent_encode, refuse_mistaken_host,
 };
 use crate::config::http::{check_path, set_login};
 use crate::config::script::{Exchange, FleetScript, TlsMode};
@@ -81,9 +81,12 @@ const UDP_SCHEMES: &str = "snmp snmptrap ntp sntp tftp syslog dhcp radius coap c
 const TCP_PORTS: [u16; 15] =
     [22, 23, 80, 443, 445, 3389, 8080, 8443, 647, 2083, 4460, 4740, 8126, 10161, 10162];
 
+/// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
+pub const UDP_PORTS: [u16; 9] = [67, 69, 123, 137, 161, 162, 500, 4500, 51820];
+
 /// Tells the user what to write in place of a UDP service.
 pub const SCHEMES_HINT: &str = "instead of a UDP service, check its host with ping://HOST, \
-    or a TCP port with HOST:PORT; the other schemes are dns, tls, http, https, ssh, smtp, imap, \
+    or a TCP port with tcp://HOST:PORT; the other schemes are dns, tls, http, https, ssh, smtp, imap, \
     pop3, ftp, redis, mysql and postgres";
 
 /// Returns whether the service that `scheme` names uses UDP at `port`, or by default.
@@ -167,23 +170,24 @@ fn has_password_as_port(text: &str) -> bool {
 struct SchemeDefaults {
     preset: Option<&'static str>,
     port: Option<u16>,
-    /// Whether to wrap the connection in TLS. This is not needed for `https`, whose built-in script
-    /// starts TLS itself.
-    uses_tls: bool,
+    /// When to start TLS. This is not needed for `https`, whose built-in script starts TLS itself.
+    tls: Option<TlsMode>,
 }
 
 /// Looks up a lowercase scheme. An unknown scheme implies a plain TCP probe and no default port.
 fn scheme_defaults(name: &str) -> SchemeDefaults {
     if name == "tls" {
-        return SchemeDefaults { preset: None, port: Some(443), uses_tls: true };
+        return SchemeDefaults { preset: None, port: Some(443), tls: Some(TlsMode::Implicit) };
     }
     for scheme in SCHEMES {
         let preset = scheme.preset;
         if name == scheme.name {
-            return SchemeDefaults { preset, port: Some(scheme.port), uses_tls: false };
+            // Mail clients refuse to submit without STARTTLS (RFC 8314, section 3.3).
+            let tls = (name == "submission").then_some(TlsMode::StartTls);
+            return SchemeDefaults { preset, port: Some(scheme.port), tls };
         }
         if scheme.tls_port.is_some() && name.strip_suffix('s') == Some(scheme.name) {
-            return SchemeDefaults { preset, port: scheme.tls_port, uses_tls: true };
+            return SchemeDefaults { preset, port: scheme.tls_port, tls: Some(TlsMode::Implicit) };
         }
     }
     SchemeDefaults::default()
@@ -194,13 +198,13 @@ fn scheme_defaults(name: &str) -> SchemeDefaults {
 pub(super) struct PresetScheme {
     preset: &'static str,
     pub port: u16,
-    uses_tls: bool,
+    tls: Option<TlsMode>,
 }
 
 /// Looks up a protocol such as `HTTPS` or `imaps`. Returns `None` if there is no preset for it.
 pub(super) fn preset_scheme(name: &str) -> Option<PresetScheme> {
-    let SchemeDefaults { preset, port, uses_tls } = scheme_defaults(&name.to_ascii_lowercase());
-    Some(PresetScheme { preset: preset?, port: port?, uses_tls })
+    let SchemeDefaults { preset, port, tls } = scheme_defaults(&name.to_ascii_lowercase());
+    Some(PresetScheme { preset: preset?, port: port?, tls })
 }
 
 impl PresetScheme {
@@ -212,7 +216,7 @@ impl PresetScheme {
     pub fn describes(self, exchange: &Exchange) -> bool {
         let Some(FleetScript::Preset(preset)) = &exchange.script else { return false };
         let is_same = preset.name == self.preset || (self.preset == "http" && preset.is_http());
-        is_same && (exchange.uses_tls() || !self.uses_tls)
+        is_same && (exchange.uses_tls() || self.tls != Some(TlsMode::Implicit))
     }
 
     /// Returns the check for this protocol at `port`. People also write `HTTP` or `IMAP` for the
@@ -222,7 +226,7 @@ impl PresetScheme {
         let scheme =
             secure.filter(|secure| secure.port == port && port != self.port).unwrap_or(self);
         Exchange {
-            tls: scheme.uses_tls.then_some(TlsMode::Implicit),
+            tls: scheme.tls,
             script: Some(FleetScript::Preset(Preset::new(scheme.preset).into())),
             ..Exchange::default()
         }
@@ -291,7 +295,7 @@ pub fn parse_host_and_port(host: &str, port: &str) -> Result<(TargetAddress, Exc
             Err(format!("expected one port, not {} and {port}", address.endpoint.port))
         }
         Err(_) if host.contains("://") => Err(format!("expected the port {port} inside the URL")),
-        Err(_) if host.contains("${") => parse_address(host),
+        Err(error) if refuse_mistaken_host(host).is_err() => Err(error),
         Err(_) => Ok((
             HostPort { host: (&*host_to_ascii(host)).into(), port }.into(),
             Exchange::default(),
@@ -310,7 +314,7 @@ fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
     if is_password_cut {
         return Err(UNENCODED_PASSWORD.to_string());
     }
-    refuse_variable_in_host(host)?;
+    refuse_mistaken_host(host)?;
     let path = path.split('#').next().unwrap_or_default();
     let defaults = scheme_defaults(scheme);
 
@@ -330,10 +334,7 @@ fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
         parsed => parsed?,
     };
 
-    let mut exchange = Exchange::default();
-    if defaults.uses_tls {
-        exchange.tls = Some(TlsMode::Implicit);
-    }
+    let mut exchange = Exchange { tls: defaults.tls, ..Exchange::default() };
     if let Some(name) = defaults.preset {
         let mut preset = Preset::new(name);
         if preset.is_http() && !matches!(path, "" | "/") {
@@ -417,6 +418,7 @@ mod tests {
     use super::*;
     use crate::fleet::{Fleet, FleetTarget, KeyRule, parse_fleet};
 
+    const ZEROS: &str = "expected an IP address without leading zeros";
     const NAME: &str = "expected a name of 1 to 128 letters, digits, '.', '_' or '-'";
 
     #[test]
@@ -492,6 +494,13 @@ mod tests {
             ("my nas 10.0.0.7:445", EXPECTED),
             ("a;b;c;d;5", "a d:5"),
             ("::1:80", "expected HOST:PORT with an IPv6 address in brackets"),
+            ("nas=10.0.0.07:445", ZEROS),
+            ("nas=http://010.0.0.7/", ZEROS),
+            ("nas=ping://10.0.0.007", ZEROS),
+            ("nas=dns://10.0.0.07/a.org", ZEROS),
+            ("nas;10.0.0.07;445", "it has an IP address with leading zeros; remove them"),
+            ("nas=01.02.03.org:1", "nas 01.02.03.org:1"),
+            ("vpn=h:51820", "vpn h:51820"),
             ("nas=h:0", "expected HOST:PORT with a port from 1 to 65535"),
             ("n/s=h:1", NAME),
             ("=h:1", "h-1 h:1"),

@@ -97,21 +97,19 @@ impl FleetTarget {
         suffix.is_empty() || (is_numbered && matches!(self.kind, CheckKind::Dns(_)))
     }
 
-    /// Turns on TLS if the target would only connect to a port that starts with it, although its own
-    /// `cert_days` shows that the certificate is meant.
+    /// Turns on TLS if the target's own `cert_days` shows that a certificate is meant. That applies
+    /// to a mail preset, and to a target that would only connect to a port that starts with TLS.
     fn imply_tls(&mut self, keys: &mut Keys<'_, '_>) {
-        let only_connects = self.kind == CheckKind::Tcp
-            && self.want == Want::Open
-            && self.exchange.tls.is_none()
-            && self.exchange.script.is_none();
-        if !only_connects
-            || self.settings.cert_days <= Some(0)
-            || !starts_with_tls(self.address.port)
-        {
+        let is_plain =
+            self.kind == CheckKind::Tcp && self.want == Want::Open && self.exchange.tls.is_none();
+        let is_mail = self.exchange.has_mail_preset();
+        let is_tls_port = self.exchange.script.is_none() && starts_with_tls(self.address.port);
+        if !is_plain || self.settings.cert_days <= Some(0) || !(is_mail || is_tls_port) {
             return;
         }
         self.declines_tls |= keys.given("tls").is_some();
-        self.exchange.is_tls_implied = !self.declines_tls;
+        self.exchange.is_tls_implied = is_tls_port && !self.declines_tls;
+        self.exchange.tries_starttls = is_mail && !self.declines_tls;
         if self.declines_tls {
             keys.add_written("tls", false.to_string(), true);
         }

@@ -13,7 +13,7 @@ use super::{CheckKind, DnsCheck, Heartbeat};
 use crate::base::json::text_fields;
 use crate::base::text::QUOTES;
 use crate::base::units::{
-    Host, HostPort, format_duration, parse_human_duration, refuse_variable_in_host,
+    Host, HostPort, format_duration, parse_human_duration, refuse_mistaken_host,
 };
 
 /// The placeholder port of a ping target. ICMP has no ports, but the format doesn't allow records
@@ -57,7 +57,7 @@ impl TargetAddress {
 
     /// Parses a host name or IP address without a port as the address of a ping target.
     pub fn ping(host: &str) -> Result<TargetAddress, String> {
-        refuse_variable_in_host(host)?;
+        refuse_mistaken_host(host)?;
         let endpoint = with_port(host, PING_PLACEHOLDER_PORT).ok_or(PING_EXPECTED)?;
         Ok(TargetAddress { endpoint, kind: CheckKind::Ping })
     }
@@ -82,7 +82,7 @@ impl TargetAddress {
 
     /// Parses the part of a DNS URI (RFC 4501) that follows `dns://`.
     fn dns(text: &str) -> Result<TargetAddress, String> {
-        refuse_variable_in_host(text)?;
+        refuse_mistaken_host(text)?;
         // A host name alone could be the server or the name to look up.
         let server = text.trim_end_matches('/');
         let at_ip = with_port(server, DNS_PORT).filter(|endpoint| endpoint.literal().is_some());

@@ -40,7 +40,8 @@ pub struct ProbeSettings {
     pub recheck: Recheck,
     /// Whether the check judges certificates, redirects and credentials as a client would, where `cert`
     /// and `redirects` aren't set. Otherwise they are `warn` and `same-host`, which is what releases up
-    /// to 0.12.0 mean by omitting them.
+    /// to 0.12.0 mean by omitting them. Like a client, a mail preset without TLS then uses STARTTLS
+    /// if the server offers it.
     pub has_client_defaults: bool,
 }
 
@@ -70,6 +71,11 @@ impl ProbeSettings {
         encrypted.any(|step| {
             matches!(step, Step::Send(bytes) if has_marked_secret(&String::from_utf8_lossy(bytes)))
         })
+    }
+
+    /// Returns whether the check uses TLS, or a redirect or an offer of STARTTLS can lead it there.
+    pub(crate) fn may_use_tls(&self) -> bool {
+        self.script.has_tls() || self.has_client_defaults || matches!(self.kind, CheckKind::Http(_))
     }
 
     /// Returns whether a probe exchanges any data with the server after it has connected.

@@ -189,6 +189,14 @@ impl GracefulClose {
         matches!(self.protocol, Protocol::MySql(_))
     }
 
+    /// Returns whether a mail server's latest reply lists STARTTLS among its capabilities.
+    pub fn offers_starttls(&self) -> bool {
+        let words = self.received.split(u8::is_ascii_whitespace);
+        words.map(|word| word.trim_prefix(b"250-")).any(|word| {
+            word.eq_ignore_ascii_case(b"STARTTLS") || word.eq_ignore_ascii_case(b"STLS")
+        })
+    }
+
     /// Returns why `request` should not be sent, or `None` if it is safe to send. A request is
     /// unsafe if the server would count it as a connection error against this host. For example, a
     /// MySQL server without TLS support counts a request for TLS as an error.

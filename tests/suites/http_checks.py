@@ -8,6 +8,8 @@ import sys
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
+from socketserver import StreamRequestHandler, TCPServer
+from threading import Thread
 from urllib.parse import urlsplit
 
 import rig
@@ -41,6 +43,8 @@ http {
     location ~ ^/to/(https?)/(.*)$ { return 302 $1://$2; }
     location = /busy { return 503; }
     location = /bots { return 429; }
+    location = /login { return 401; }
+    location = /shut { return 403; }
     location = /api { if ($http_x_api_key != TOKEN) { return 302 https://moved.example/; } return 200; }
   }
   server {
@@ -55,6 +59,7 @@ http {
     location = /app { return 302 /app/; }
     location /app/ { proxy_pass http://127.0.0.1:1; }
     location /proxied/ { proxy_pass http://127.0.0.1:8080/; }
+    location /broken/ { proxy_pass http://127.0.0.1:8081/; proxy_http_version 1.1; proxy_buffering off; }
     location = /relative { absolute_redirect off; return 302 "./dir/../index.html?a=b c"; }
     location = /secure { return 301 https://$host/; }
     location = /www { return 308 http://www.site.test/; }
@@ -207,7 +212,8 @@ CASES = [
     Case(f"{N}/elsewhere", "up", {**ANY, **WELCOME}),
     Case(f"{N}/elsewhere-broken", "down", ANY),
     Case(f"{N}/elsewhere-private", "down", {**ANY, **LOGIN}),
-    Case(f"{N}/private/", "down"),
+    Case(f"{N}/private/", "up", difference="a device's login"),
+    Case(f"{SHOP}/login", "down", shows="status=401"),
     Case(f"{N}/private/", "up", LOGIN),
     Case(f"{N}/private/", "down", {"user": "me", "password": "wrong"}),
     Case(f"{N}/to-login", "up", LOGIN),
@@ -244,7 +250,7 @@ CASES = [
     Case(f"{A}/shop", "up", WELCOME),
     Case(f"{A}/secure", "up", WELCOME),
     Case(f"{A}/private", "up", LOGIN),
-    Case(f"{A}/private/", "down"),
+    Case(f"{A}/private/", "down", WELCOME),
     Case(f"{A}/long.html", "up", {"body": "Imprint"}),
     Case(f"{A}/page.html.latin1", "up", {"body": "Grüße"}),
     Case(f"{A}/", "down", {"method": "DELETE"}),
@@ -257,7 +263,7 @@ CASES = [
     Case(f"{N}/query?token=${{env:TOKEN}}", "up"),
     Case(f"{N}/cp1251.html", "down", WELCOME),
     Case(f"{N}/cp1251.html", "up", {"body_absent": "error"}),
-    Case(f"{A}/camera", "down", LOGIN, shows="Digest authentication is not supported"),
+    Case(f"{A}/camera", "unknown", LOGIN, difference="Digest authentication", shows="remove the login"),
     Case("https://site.test/parked", "down", shows="is for another name"),
     Case(f"{N}/ending", "up", shows="at www.site.test:8446 after a redirect"),
     Case("https://site.test/ending", "up", shows="at www.site.test:8446 after a redirect"),
@@ -266,7 +272,12 @@ CASES = [
     Case(f"{N}/parked", "up", difference="a device's bad certificate is a warning", shows="is for another name"),
     Case(f"{N}/binary.html", "up", WELCOME, difference="curl refuses an unknown Content-Encoding"),
     Case(f"{A}/camera", "up", {"status": 401}, difference="an explicit status"),
-    Case(f"{N}/to-shut", "up", difference="a redirect to a login"),
+    Case(f"{N}/to-shut", "down"),
+    Case(f"{SHOP}/to/https/moved.example/shut", "up", difference="another host's 403"),
+    Case(f"{N}/broken/length", "down", shows="in the middle of the body"),
+    Case(f"{N}/broken/chunks", "down", shows="in the middle of the body"),
+    Case(f"{N}/broken/length", "up", {"method": "HEAD"}),
+    Case(f"https://{PUBLIC}/", "up", {"headers": {"Host": "shop.example"}}, cert="trusted", difference="the Host header's site"),
     Case("https://site.test/post-plain", "unknown", POST, difference="a body without TLS", shows="without TLS"),
     Case(f"{N}/post-elsewhere", "unknown", {**ANY, **POST}, difference="a body for another host", shows="another host"),
     Case(f"{N}/to-login", "up", difference="a redirect to a login"),
@@ -368,6 +379,15 @@ def prepare_files():
     Path("nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: files\n")
 
 
+class BrokenApplication(StreamRequestHandler):
+    """Ends in the middle of each page."""
+
+    def handle(self):
+        is_chunked = b"/chunks" in self.rfile.readline()
+        rest = b"Transfer-Encoding: chunked\r\n\r\n4\r\n<htm\r\n" if is_chunked else b"Content-Length: 5000\r\n\r\n<htm"
+        self.wfile.write(b"HTTP/1.1 200 OK\r\n" + rest)
+
+
 def port_of(url):
     return url.port or (443 if url.scheme == "https" else 80)
 
@@ -428,6 +448,7 @@ def main():
     for name in "hosts", "nsswitch.conf":
         run("mount", "--bind", name, f"/etc/{name}")
     run("ip", "address", "add", PUBLIC, "dev", "lo")
+    Thread(target=TCPServer(("127.0.0.1", 8081), BrokenApplication).serve_forever, daemon=True).start()
     rig.start("nginx", "nginx", "-p", os.getcwd(), "-c", "nginx.conf", "-e", "nginx.log")
     rig.start("apache", "apache2", "-d", os.getcwd(), "-f", "apache.conf", "-DFOREGROUND", start_new_session=True)
     for url in N, A:

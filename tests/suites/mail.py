@@ -332,6 +332,28 @@ def test_large_outage():
     check("it keeps the count and the first names", lines and last == f"and {total - len(lines)} more", last)
 
 
+def test_checks():
+    # For each target: its address, its other keys, and its state with the trust in its certificate.
+    targets = {
+        "required": ("submission://mail.example.org", {}, ("up", "trusted")),
+        "missing": (f"submission://{HOST}:{NO_TLS_PORT}", {}, ("down", None)),
+        "declined": (f"submission://{HOST}:{NO_TLS_PORT}", {"tls": False}, ("up", None)),
+        "offered": (f"smtp://{HOST}:{UNTRUSTED_PORT}", {"cert_days": 1}, ("up", "self-signed")),
+        "not-offered": (f"smtp://{HOST}:{NO_TLS_PORT}", {"cert_days": 1}, ("up", None)),
+    }
+    entries = [{"name": name, "address": address, **keys} for name, (address, keys, _) in targets.items()]
+    write("checks.json", json.dumps({"targets": entries}))
+    start("checks", MANAGER, "serve", "--config", "checks.json", "--data", f"{DIR}/checks")
+    checker = rig.Manager(PROGRAMS, DIR / "checks")
+
+    def found():
+        return {name: (target["state"], target.get("cert_trust")) for name, target in checker.targets().items()}
+
+    wanted = {name: result for name, (*_, result) in targets.items()}
+    check("checks use STARTTLS if it is required or offered", wait_for(lambda: found() == wanted), found())
+    check("a missing STARTTLS is explained", "tls=false" in checker.run("status", "missing", "--columns", "400"))
+
+
 def test_menu():
     write("menu.json", json.dumps({"targets": [f"shop 127.0.0.1:{TARGET_PORT}"]}))
     typed = f"2\nalert team smtps://{USER}@mail.example.org menu@example.org\n{PASSWORD}\ny\n\n4\n"
@@ -358,6 +380,6 @@ def test_all_messages():
 set_up_network()
 start_postfix()
 start_proxy_and_webhooks()
-for test in test_logins_and_tls, test_proxy, test_outage, test_large_outage, test_menu, test_all_messages:
+for test in test_logins_and_tls, test_proxy, test_outage, test_large_outage, test_menu, test_all_messages, test_checks:
     test()
 rig.finish()

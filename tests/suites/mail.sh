@@ -1,5 +1,5 @@
 #!/bin/sh
-# Sends alerts through Postfix and tinyproxy, and parses each e-mail with Python's email package
+# Checks Postfix, sends alerts through it and tinyproxy, and parses each e-mail with Python's email package
 # Needs: root namespaces mounts iproute2 openssl python3 postfix sasl2-bin libsasl2-modules tinyproxy-bin
 # Everything runs from a temporary directory, in a network namespace that has only a loopback interface.
 set -eu

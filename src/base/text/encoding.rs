@@ -23,7 +23,9 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
     }
     let Some(zero) = text.find('\0') else { return Ok(text) };
     let line = text[..zero].split('\n').count();
-    Err(format!("line {line}: not UTF-8 text: save the file as UTF-8"))
+    let is_json = text.trim_start().starts_with(['{', '[']);
+    let in_excel = if is_json { "" } else { " (in Excel, as \"CSV UTF-8\")" };
+    Err(format!("line {line}: not UTF-8 text: save the file as UTF-8{in_excel}"))
 }
 
 /// Decodes UTF-8. The first invalid byte becomes a zero, which ends the text.
@@ -140,8 +142,9 @@ mod tests {
             (b"\xff\xfe\0\0a\0\0\0", 1),
         ] {
             let expected = format!("line {line}: not UTF-8 text: save the file as UTF-8");
-            assert_eq!(decode(saved), Err(expected), "{saved:?}");
+            assert_eq!(decode(saved), Err(expected + " (in Excel, as \"CSV UTF-8\")"), "{saved:?}");
         }
+        assert!(decode(b"{\"K\xfcche").unwrap_err().ends_with("save the file as UTF-8"));
     }
 
     #[test]

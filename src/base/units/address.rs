@@ -145,7 +145,7 @@ impl FromStr for HostPort {
 
     fn from_str(text: &str) -> Result<HostPort, String> {
         let text = text.trim_matches(QUOTES);
-        refuse_variable_in_host(text)?;
+        refuse_mistaken_host(text)?;
         let (host, port) = text.rsplit_once(':').ok_or(ADDRESS_EXPECTED)?;
         if !is_digits(port) {
             return Err(ADDRESS_EXPECTED.into());
@@ -167,15 +167,28 @@ impl FromStr for HostPort {
     }
 }
 
-/// Fails if `host` contains `${`, because a user may expect a variable to be expanded there.
-pub fn refuse_variable_in_host(host: &str) -> Result<(), String> {
+/// Fails with the cause if `host` is invalid in a way that its writer may not see. A port or a path
+/// may follow it.
+pub fn refuse_mistaken_host(host: &str) -> Result<(), String> {
     if host.contains("${") {
         return Err(
             "expected a host name without environment variables, which aren't expanded there"
                 .into(),
         );
     }
+    if has_leading_zeros(host) {
+        return Err("expected an IP address without leading zeros".into());
+    }
     Ok(())
+}
+
+/// Returns whether `text` starts with an IPv4 address such as `192.168.001.020`, which printers
+/// display. Some programs read such numbers as octal, so they are ambiguous.
+pub fn has_leading_zeros(text: &str) -> bool {
+    let numbers = text.split([':', '/']).next().unwrap_or_default().split('.');
+    numbers.clone().count() == 4
+        && numbers.clone().all(is_digits)
+        && numbers.into_iter().any(|number| number.len() > 1 && number.starts_with('0'))
 }
 
 /// Returns whether `host` is a valid ASCII host name or IPv4 address.
@@ -277,7 +290,6 @@ mod tests {
             "10.0.0.256:80",
             "1.2.3:80",
             "1.2.3.4.5:80",
-            "010.0.0.1:80",
             "1234:80",
             "1.2.3.4.:80",
             ".:80",
@@ -306,6 +318,7 @@ mod tests {
             ("::1:80", "expected HOST:PORT with an IPv6 address in brackets"),
             ("nas:10.0.0.7:80", ADDRESS_EXPECTED),
             ("[::g]:80", ADDRESS_EXPECTED),
+            ("010.0.0.1:80", "expected an IP address without leading zeros"),
             (":80", ADDRESS_EXPECTED),
         ] {
             assert_eq!(text.parse::<HostPort>(), Err(expected.to_string()));

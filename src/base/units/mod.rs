@@ -17,9 +17,9 @@ use std::time::Duration;
 use crate::base::json::{Field, Value};
 use crate::base::text::{Join, is_digits};
 
-pub(crate) use address::refuse_variable_in_host;
 pub use address::{Family, HostPort};
 pub(crate) use address::{Host, is_host};
+pub(crate) use address::{has_leading_zeros, refuse_mistaken_host};
 pub(crate) use address_scope::{AddressScope, is_link_local};
 pub use cidr::AddressFilter;
 pub(crate) use cidr::Cidr;

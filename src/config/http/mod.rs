@@ -4,6 +4,7 @@
 //! receive it as an `http` object instead. This module also converts the preset to that object.
 
 mod json_keys;
+mod mistakes;
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ use crate::base::secret::{
     Credentials, Environment, FreeText, HEADERS_MAX, HeaderTemplate, Secret, SecretHeader,
     Template, Written, is_plain_header,
 };
-use crate::base::units::{is_host, percent_encode, refuse_variable_in_host};
+use crate::base::units::{is_host, percent_encode, refuse_mistaken_host};
 use crate::model::CheckKind;
 use crate::model::http::{HttpCheck, HttpOptions, Redirects, StatusPattern, is_credential};
 use crate::model::script::TEXT_BYTES_MAX;
@@ -153,8 +154,8 @@ impl Preset {
         texts.into_iter().filter_map(|(key, text)| Some((key, FreeText(text?))))
     }
 
-    /// Builds an `HttpCheck` from these settings. If an environment variable is missing or has an
-    /// invalid value, the check is marked as disabled.
+    /// Builds an `HttpCheck` from these settings. If they have a mistake, or an environment variable
+    /// is missing or has an invalid value, the check is marked as disabled.
     pub(super) fn to_http_check(
         &self,
         server_name: Option<String>,
@@ -176,8 +177,11 @@ impl Preset {
             redirects: options.redirects,
             ..HttpCheck::default()
         };
-        self.expand_check(written.clone(), environment)
-            .unwrap_or_else(|reason| HttpCheck { disabled: Some(reason), ..written })
+        let expanded = match self.mistakes().into_iter().next() {
+            Some(mistake) => Err(mistake),
+            None => self.expand_check(written.clone(), environment),
+        };
+        expanded.unwrap_or_else(|reason| HttpCheck { disabled: Some(reason), ..written })
     }
 
     /// Adds the headers to `check`, and replaces the variables in its path and body. The error
@@ -330,7 +334,7 @@ pub fn check_path(text: &str) -> Result<String, String> {
 }
 
 pub(super) fn check_server_name(name: &str) -> Result<String, String> {
-    refuse_variable_in_host(name)?;
+    refuse_mistaken_host(name)?;
     if !is_host(name) {
         return Err("expected a host name such as \"www.example.org\"".to_string());
     }
@@ -434,12 +438,12 @@ mod tests {
 
     #[test]
     fn a_variable_in_the_path_or_body_is_a_credential() {
-        let script = r#"{"preset": "http", "path": "/${env:A}?k=${env:A}&${A}", "request_body": "${env:A} ${A}"}"#;
+        let script = r#"{"preset": "http", "path": "/${env:A}?k=${env:A}", "request_body": "${env:A} ${A}"}"#;
         let fleet = parse("", script).unwrap();
         assert!(fleet.targets[0].has_credentials());
         let targets = sent(&fleet, Some("a/b+ c"));
         let json = agent_config_json(&targets);
-        assert!(json.contains(r#""/a/b%2B%20c?k=a%2Fb%2B%20c&${A}""#), "{json}");
+        assert!(json.contains(r#""/a/b%2B%20c?k=a%2Fb%2B%20c""#), "{json}");
         assert!(json.contains(r#""a/b+ c ${A}""#), "{json}");
         assert_eq!(parse_agent_config(json.as_bytes(), &AddressFilter::default()), Ok(targets));
 

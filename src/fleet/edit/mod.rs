@@ -48,7 +48,7 @@ impl Setting {
     pub fn parse_all(words: &[impl AsRef<str>]) -> Result<Vec<Setting>, String> {
         let mut settings: Vec<Setting> = Vec::new();
         for word in words {
-            let Some((key, value)) = word.as_ref().split_once('=') else {
+            let Some((key, value)) = split_setting(word.as_ref()) else {
                 // Don't show a later word, which may be the rest of a secret that lacks its quotes.
                 return Err(match settings.last() {
                     Some(previous) => format!(
@@ -70,6 +70,14 @@ impl Setting {
         }
         Ok(settings)
     }
+}
+
+/// Splits `KEY=VALUE`. An `=` in brackets belongs to the key, as in `json.checks[name=db].ok=true`.
+fn split_setting(word: &str) -> Option<(&str, &str)> {
+    let mut ends = word.match_indices('=').map(|(end, _)| end);
+    let end = ends.find(|end| word[..*end].rfind('[') <= word[..*end].rfind(']'));
+    let end = end.filter(|_| word.trim_prefix("script.").starts_with("json")).or(word.find('='))?;
+    Some((&word[..end], &word[end + 1..]))
 }
 
 /// Cuts off what may be a secret after a mistyped `=`.

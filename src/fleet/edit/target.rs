@@ -4,7 +4,7 @@
 use super::draft::{Draft, is_json, table_key};
 use super::{Setting, has_key, has_value};
 use crate::base::json::quote;
-use crate::config::script::{Exchange, FleetScript, TlsMode};
+use crate::config::script::{Exchange, FleetScript, TlsMode, write_tls};
 use crate::fleet::target_address::parse_typed_address;
 use crate::fleet::{Fleet, FleetTarget};
 use crate::model::script::preset::Preset;
@@ -58,6 +58,11 @@ impl Fleet {
         }
         draft.own.apply::<FleetTarget>(&own, &preset_keys)?;
         let mut edited = draft.finish(&options)?;
+        // A target that came from the file with a mistake can still be paused, or corrected in steps.
+        let known = target.mistakes();
+        if let Some(mistake) = edited.mistakes().into_iter().find(|it| !known.contains(it)) {
+            return Err(mistake);
+        }
 
         // A new schedule is in the zone in which its user thinks, as it is with `add`.
         let zone = self.zone_of(edited.group.as_ref());
@@ -132,8 +137,8 @@ impl TargetDraft {
             }
         }
 
-        if exchange.tls.is_some() {
-            self.own.put("tls", true.to_string());
+        if let Some(mode) = &exchange.tls {
+            self.own.put("tls", write_tls(mode));
         } else if text.contains("://") && target.exchange.tls == Some(TlsMode::Implicit) {
             self.own.remove("tls");
         }

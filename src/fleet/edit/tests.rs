@@ -27,6 +27,25 @@ fn assert_edit(before: &str, command: &str, after: &str) {
 }
 
 #[test]
+fn an_edit_may_keep_or_remove_a_mistake_but_not_make_one() {
+    let with = |keys: &str| format!(r#"{{"targets":[{{"name":"t","url":"http://h"{keys}}}]}}"#);
+    let mistaken = with(r#","json":{"a[name=db].ok":true}"#);
+    for (setting, remedy) in [
+        ("json.b[name=db].status=UP", "items[0].ok"),
+        ("json.used=< 65", "json_tests"),
+        ("json.used<=65", "json_tests"),
+        ("address=http://h/?key=${KEY}", "${env:NAME}"),
+        ("body_absent=${env:KEY}", "takes no variables"),
+    ] {
+        let error = set(&mut fleet(&mistaken), &format!("t~{setting}"), None).unwrap_err();
+        assert!(error.contains(remedy), "{setting}: {error}");
+    }
+    assert_edit(&mistaken, "t~paused=true", &mistaken.replace("\"url", "\"paused\":true,\"url"));
+    assert_edit(&mistaken, "t~json.a[name=db].ok=", &with(""));
+    assert_edit(&with(""), "t~json.a[0]=[b=c]=d", &with(r#","json":{"a[0]":"[b=c]=d"}"#));
+}
+
+#[test]
 fn an_edit_of_a_target_changes_only_what_it_names() {
     let login = r#""user":"anna","password":"pw","body":"Hi""#;
     let wiki = format!(r#""address":"h:80","script":{{"preset":"http","path":"/a",{login}}}"#);
@@ -67,6 +86,8 @@ fn an_edit_of_a_target_changes_only_what_it_names() {
         (&tcp(""), "body=a~script=http", web(r#","body":"a""#)),
         (&tcp(""), "body=a~script.preset=http", web(r#","body":"a""#)),
         (&tcp(""), "body=", tcp("")),
+        (&tcp(""), "address=submission://h:80", tcp(r#","tls":"starttls","script":"smtp""#)),
+        (&tcp(""), "address=submission://h:80~tls=false", tcp(r#","script":"smtp""#)),
         (
             &tcp(""),
             "tags=7, b~interval=30~title=12~down_when=1",

@@ -4,8 +4,9 @@
 use std::collections::HashSet;
 
 use super::USE_LINES;
+use super::line::KEYS;
 use super::text::has_markdown_table;
-use super::words::{is_address, is_host_name};
+use super::words::{is_address, is_host_name, is_one_of};
 
 /// Returns `list` unchanged if it has another format.
 ///
@@ -25,12 +26,35 @@ pub(super) fn flatten(list: &str) -> Result<String, String> {
         };
         return Err(format!("{format} can't be imported; {USE_LINES}"));
     }
+    if !is_page && has_section_per_host(list) {
+        return Err(format!("a file with a section for each host can't be imported; {USE_LINES}"));
+    }
     let scanned: Vec<_> =
         list.lines().filter_map(|line| line.strip_prefix("Nmap scan report for ")).collect();
     if !scanned.is_empty() && !list.contains("/tcp") {
         return Ok(scanned.join("\n"));
     }
     Ok(ssh_hosts(list).unwrap_or_else(|| inventory_hosts(list)))
+}
+
+/// Returns whether `list` has settings such as `host=` under headings, as INI files and SmokePing's do.
+fn has_section_per_host(list: &str) -> bool {
+    let mut section = None;
+    let mut host_count = 0;
+    let mut has_other_setting = false;
+    for line in list.lines().map(str::trim) {
+        match line.split_once('=') {
+            None if line.starts_with(['[', '+']) => section = Some(line),
+            Some((key, _)) if section.is_some_and(|name| !name.contains(":vars]")) => {
+                let key = key.trim_end();
+                host_count += usize::from(is_one_of("host", key) || is_one_of(KEYS, key));
+                has_other_setting |= is_one_of("type port title", key);
+            }
+            _ => {}
+        }
+    }
+    // A single `host` may be the name of a device.
+    host_count > 1 || (host_count == 1 && has_other_setting)
 }
 
 fn inventory_hosts(list: &str) -> String {

@@ -1,7 +1,8 @@
 //! Turns the cells of one row into a service for each of its hosts and ports.
 
 use super::super::target_address::{
-    PresetScheme, has_udp_scheme, needs_udp, parse_address, parse_host_and_port, preset_scheme,
+    PresetScheme, UDP_PORTS, has_udp_scheme, needs_udp, parse_address, parse_host_and_port,
+    preset_scheme,
 };
 use super::SkipReason::{self, Unparsable, Unsupported};
 use super::notes::{LOW_NUMBERS, SKIPPED, USED};
@@ -11,15 +12,13 @@ use super::ports::{
 };
 use super::words::{has_letter, has_port, is_address, is_host_placeholder, is_one_of};
 use super::{
-    Cell, Check, Exchange, HostPort, NO_HOST, NO_PORT, Notes, ROW, Role, Service, TargetAddress,
-    USES_UDP, has_role, host,
+    Cell, Check, Exchange, HostPort, NO_HOST, NO_PORT, Notes, Origin, ROW, Role, Service,
+    TargetAddress, USES_UDP, has_role, host, why_no_host,
 };
 use crate::base::text::Join;
 
 /// Status values that mark a port as blocked in a table of firewall rules.
 const BLOCKED: &str = "block blocked deny reject drop closed";
-/// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
-const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "4500", "51820"];
 /// Maximum number of combinations of several hosts and several ports in one row.
 const COMBINATIONS_MAX: usize = 256;
 /// The values allowed in the port column for a ping target: an empty string, or the ICMP type of an
@@ -28,7 +27,7 @@ const ICMP_PORTS: [&str; 3] = ["", "0", "8"];
 
 /// Returns at least one service. Messages quote only the row's name and address, because its other
 /// cells may have a password.
-pub(super) fn read(cells: &[Cell], notes: &mut Notes) -> Vec<Service> {
+pub(super) fn read(cells: &[Cell], origin: Origin, notes: &mut Notes) -> Vec<Service> {
     // Tables may stand side by side, so the ports end at the next address.
     let from_ports = cells.iter().copied().skip_while(|cell| cell.role != Role::Port);
     let port_cell = from_ports.take_while(|cell| cell.role != Role::Ip).find(has_ports);
@@ -60,7 +59,8 @@ pub(super) fn read(cells: &[Cell], notes: &mut Notes) -> Vec<Service> {
     let service = |text, endpoint| Service { names: names.clone(), ..Service::new(text, endpoint) };
     let Some(host_cell) = host_cell else {
         let faulty = cells.iter().find(|cell| cell.role.is_address() && !cell.text.is_empty());
-        return vec![service(faulty.map_or(ROW, |cell| cell.text), Err(Unsupported(NO_HOST)))];
+        let text = faulty.map_or(ROW, |cell| cell.text);
+        return vec![service(text, Err(why_no_host(text)))];
     };
     let hosts = host::list(host_cell, cells, notes);
     let ports = parse_ports(port_text, protocol);
@@ -84,7 +84,7 @@ pub(super) fn read(cells: &[Cell], notes: &mut Notes) -> Vec<Service> {
             };
             // A type describes one port, so of several it applies only to its usual one.
             let preset = preset.filter(|it| ports.len() == 1 || it.is_usual_port(port.number));
-            let endpoint = match to_check(host, *port, preset, types) {
+            let endpoint = match to_check(host, *port, preset, types, origin) {
                 _ if cells.iter().any(is_blocked) => Err(Unsupported("is listed as blocked")),
                 Err(Unsupported(NO_PORT)) => Err(Unsupported(why_no_port(cells, host_cell))),
                 endpoint => endpoint,
@@ -162,6 +162,7 @@ fn to_check(
     port: ListedPort,
     preset: Option<PresetScheme>,
     cells: &[Cell],
+    origin: Origin,
 ) -> Result<Check, SkipReason> {
     let ListedPort { number, protocol } = port;
     let parsed = parse_address(host);
@@ -171,7 +172,10 @@ fn to_check(
     }
     let port = number.parse().ok().or(host.parse().ok().map(|it: HostPort| it.port));
     let has_udp_type = cells.iter().any(|it| it.role == Role::Type && needs_udp(it.text, port));
-    let suggests_udp = UDP_PORTS.contains(&number) || (port.is_some() && has_udp_type);
+    // In a fleet file, `HOST:PORT` is how any TCP check is written.
+    let is_canonical = origin == Origin::FleetFile && number.is_empty();
+    let has_udp_port = !is_canonical && port.is_some_and(|port| UDP_PORTS.contains(&port));
+    let suggests_udp = has_udp_port || (port.is_some() && has_udp_type);
     if protocol.map_or(suggests_udp, |protocol| protocol == Protocol::Udp) {
         return Err(Unsupported(USES_UDP));
     }

@@ -35,7 +35,7 @@ use std::time::Duration;
 
 use super::target_address::{default_name_for, parse_address, protect_passwords};
 use super::{Fleet, FleetTarget};
-use crate::base::units::{Host, HostPort};
+use crate::base::units::{Host, HostPort, has_leading_zeros};
 use crate::config::script::Exchange;
 use crate::model::{CheckKind, Name, TargetAddress};
 use groups::Groups;
@@ -52,6 +52,7 @@ pub use table::is_header_row;
 pub const NO_PORT: &str = "has no port";
 pub const USES_UDP: &str = "uses UDP, which can't be checked";
 const NO_HOST: &str = "has no usable IP address or host name";
+const LEADING_ZEROS: &str = "has an IP address with leading zeros; remove them";
 /// The remedy for a format that can't be imported.
 const USE_LINES: &str = "list one host per line, such as router=10.0.0.1 or nas=10.0.0.7:445";
 /// What a message calls a row that has neither a name nor an address.
@@ -194,6 +195,12 @@ impl<'a> Cell<'a> {
         let cell = Cell::new(Role::of(heading), text);
         Cell { heading: trim_markup(heading), may_name: heads_names(heading, cell.role), ..cell }
     }
+}
+
+/// Returns the reason for leaving out a row that has `text` in place of a host.
+fn why_no_host(text: &str) -> SkipReason {
+    let (_, host) = text.split_once("://").unwrap_or(("", text));
+    SkipReason::Unsupported(if has_leading_zeros(host) { LEADING_ZEROS } else { NO_HOST })
 }
 
 fn has_role(cells: &[Cell], role: Role) -> bool {

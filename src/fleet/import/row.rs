@@ -9,8 +9,8 @@ use super::words::{
     is_address, is_domain, is_ip, is_one_of, resembles_ip, strip_bullet, trim_markup,
 };
 use super::{
-    Cell, Groups, Host, NO_HOST, NO_PORT, Notes, Origin, Role, Row, Service, Surroundings,
-    USES_UDP, cells, has_role, line,
+    Cell, Groups, Host, NO_PORT, Notes, Origin, Role, Row, Service, Surroundings, USES_UDP, cells,
+    has_role, line, why_no_host,
 };
 
 const MISSPELT_GROUP: &str = "has a private address and a group that looks misspelt; correct the group, or import the row with --group";
@@ -25,7 +25,7 @@ pub(super) fn read(row: Row, groups: &Groups, origin: Origin) -> (Vec<Service>, 
         Row::Cells(row) => {
             cells = row;
             group = groups.take(&mut cells, &mut notes);
-            let services = cells::read(&cells, &mut notes);
+            let services = cells::read(&cells, origin, &mut notes);
             if let Some(name) =
                 services[0].names.first().filter(|_| has_role(&cells, Role::Purpose))
             {
@@ -52,7 +52,7 @@ pub(super) fn read(row: Row, groups: &Groups, origin: Origin) -> (Vec<Service>, 
         service.group = group.clone();
         match service.host() {
             Some(Host::Name(name)) if origin == Origin::Import && resembles_ip(&name) => {
-                service.endpoint = Err(Unsupported(NO_HOST))
+                service.endpoint = Err(why_no_host(&name))
             }
             Some(host) if unknown.is_some() && host.is_local() => {
                 if unknown.is_some_and(|cell| groups.has_similar(cell.text)) {
@@ -163,7 +163,7 @@ fn read_hosts(line: &str, mut failed: Vec<Service>, notes: &mut Notes) -> Vec<Se
     let rows = hosts
         .iter()
         .map(|(name, host)| [Cell::new(Role::Name, name), Cell::new(Role::Address, host)]);
-    rows.flat_map(|cells| cells::read(&cells, notes)).collect()
+    rows.flat_map(|cells| cells::read(&cells, Origin::Import, notes)).collect()
 }
 
 fn is_unparsable(service: &Service) -> bool {
@@ -203,10 +203,14 @@ pub(super) fn read_checks(line: &str, origin: Origin, notes: &mut Notes) -> Vec<
         return words.into_iter().flat_map(|word| read_checks(word, origin, notes)).collect();
     }
     if let Some(cells) = line::to_cells(line, origin) {
-        return cells::read(&cells, notes);
+        return cells::read(&cells, origin, notes);
     }
     // If the last word resembles an address, explain what is wrong with that address.
     let word = words.last().filter(|word| word.contains(':') || word.contains("${"));
+    let word = word.map(|word| match word.split_once('=') {
+        Some((name, address)) if !name.contains(':') => address,
+        _ => word,
+    });
     let error = word.and_then(|word| parse_address(word).err()).unwrap_or(EXPECTED.to_string());
     vec![Service::new(&excerpt(line), Err(Unparsable(error)))]
 }

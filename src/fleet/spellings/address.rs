@@ -4,10 +4,10 @@
 //! disagree, neither wins, because the result could check less than the user thinks.
 
 use crate::base::secret::{split_login, split_user_info};
-use crate::base::units::HostPort;
+use crate::base::units::{HostPort, refuse_mistaken_host};
 use crate::config::parse_context::{ParseContext, scalar};
 use crate::config::schema::Keys;
-use crate::config::script::Exchange;
+use crate::config::script::{Exchange, TlsMode};
 use crate::config::{TCP_KEYS, synonyms};
 use crate::fleet::target_address::{PresetScheme, parse_written_address, preset_scheme};
 use crate::model::script::preset;
@@ -58,7 +58,7 @@ pub(super) fn take_check(keys: &mut Keys<'_, '_>) -> Option<(TargetAddress, Exch
     }
     let source = if matches!(location, Location::Url(..)) { "the URL" } else { "the type" };
     let qualifiers = Qualifiers { protocol: protocol.flatten(), port, tcp_key };
-    let (address, exchange) =
+    let (address, mut exchange) =
         qualifiers.apply(key, location).map_err(|message| cx.problem(message)).ok()?;
 
     if exchange.http_preset().is_none() && cx.value.str().is_some_and(|url| has_password(&url)) {
@@ -66,6 +66,10 @@ pub(super) fn take_check(keys: &mut Keys<'_, '_>) -> Option<(TargetAddress, Exch
     }
     if !matches!(address.kind, CheckKind::Dns(_)) {
         keys.context()?.exclude_keys(&["answer"]);
+    }
+    if exchange.tls == Some(TlsMode::StartTls) && keys.given("tls").is_some() {
+        // STARTTLS is only the default of `submission`.
+        exchange.tls = None;
     }
     refuse_overlap(keys, source, &address, &exchange);
     Some((address, exchange))
@@ -127,6 +131,7 @@ fn parse_location(key: &str, text: &str) -> Result<Location, String> {
         let (address, exchange) = parse_written_address(text)?;
         return Ok(Location::Url(address, exchange));
     }
+    refuse_mistaken_host(text)?;
     match TargetAddress::ping(text) {
         Ok(ping) => Ok(Location::Host(ping)),
         Err(_) if TargetAddress::heartbeat_period(text).is_some() => Err(error),

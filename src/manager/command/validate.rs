@@ -9,6 +9,7 @@ use crate::base::units::pluralize;
 use crate::base::{hint, json};
 use crate::config::{Problem, find_written};
 use crate::fleet::{Fleet, is_json, require_interface, url_problem};
+use crate::manager::command::add::is_importable;
 use crate::manager::command::args::{
     CONFIG, DATA, INSECURE, data_dir, key_rule, startup_fleet_path,
 };
@@ -95,7 +96,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
 /// Lists the `problems` of the file at `path`, and says how to import it if it is a plain list.
 fn explain(path: &Path, problems: Vec<Problem>) -> Error {
     let error = list_problems(path, problems);
-    if List::read(path).is_none_or(|list| is_json(&list.text)) {
+    if List::read(path).is_none_or(|list| is_json(&list.text) || !is_importable(&list.text)) {
         return error;
     }
     let command = hint::manager("add -");

@@ -55,8 +55,10 @@ impl JsonTest {
             (None, _) => is_equal(operand, found),
             (Some(Exists), _) => !self.expects_absence(),
             (Some(Not), _) => !is_equal(operand, found),
-            (Some(Min), Kind::Number(number)) => compare_numbers(number, &self.operand).is_ge(),
-            (Some(Max), Kind::Number(number)) => compare_numbers(number, &self.operand).is_le(),
+            (Some(Min | Max), Kind::Number(number)) => self.is_within_bound(number),
+            (Some(Min | Max), Kind::String(text)) => {
+                quoted_number(&text).is_some_and(|number| self.is_within_bound(number))
+            }
             (Some(MinLength), Kind::String(text)) => {
                 Some(text.chars().count() as u64) >= operand.u64()
             }
@@ -71,6 +73,11 @@ impl JsonTest {
             }
             _ => false,
         }
+    }
+
+    fn is_within_bound(&self, number: &str) -> bool {
+        let order = compare_numbers(number, &self.operand);
+        if self.operator == Some(Min) { order.is_ge() } else { order.is_le() }
     }
 
     fn expects_absence(&self) -> bool {
@@ -110,6 +117,14 @@ impl JsonTest {
     }
 }
 
+/// Returns the decimal number that `text` consists of, without a plus sign.
+fn quoted_number(text: &str) -> Option<&str> {
+    let text = text.trim();
+    // The digit rules out `inf` and `NaN`.
+    let is_number = text.parse::<f64>().is_ok() && text.contains(|c: char| c.is_ascii_digit());
+    is_number.then(|| text.trim_prefix('+'))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -121,7 +136,14 @@ mod tests {
             ("exists", "false", &[""], &["null"]),
             ("not", "1", &["2", "\"1\"", "null"], &["1.0", ""]),
             ("not", "null", &["0"], &["null", ""]),
-            ("min", "9", &["9", "10", "0.9e1", "9.01"], &["8.999", "-10", "0", "\"10\"", ""]),
+            ("min", "9", &["9", "10", "0.9e1", "9.01"], &["8.999", "-10", "0", ""]),
+            ("min", "60", &[r#""71.60""#, r#"" +060 ""#], &[r#""9""#, r#""-70""#, r#""inf""#]),
+            (
+                "max",
+                "60",
+                &[r#""-.5""#, r#""6e1""#],
+                &[r#""100""#, r#""""#, r#""5 °C""#, r#""NaN""#],
+            ),
             (
                 "min",
                 "-1.5",

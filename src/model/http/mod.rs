@@ -175,4 +175,11 @@ impl HttpCheck {
         let header = self.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
         Some(header.value.expose())
     }
+
+    /// Returns the host that a custom `Host` header names, without its port.
+    pub fn site_in_header(&self) -> Option<&str> {
+        let authority = self.header("host")?;
+        let (rest, end) = authority.strip_prefix('[').map_or((authority, ':'), |rest| (rest, ']'));
+        rest.split(end).next()
+    }
 }

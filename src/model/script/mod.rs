@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use crate::base::keyword::words;
 use crate::base::text::hex;
+use crate::base::units::HostPort;
 
 /// Default timeout for a probe that has a script.
 ///
@@ -53,6 +54,18 @@ pub struct StartTls {
     pub host: String,
     /// The rule that the user has set, if any.
     pub cert: Option<CertRule>,
+}
+
+impl StartTls {
+    /// Returns the default handshake with the server at `address`. Certificates rarely list IP
+    /// addresses, so any name is accepted for one of those.
+    pub fn for_address(address: &HostPort) -> StartTls {
+        let is_named = address.literal().is_none();
+        StartTls {
+            host: if is_named { address.host.to_string() } else { String::new() },
+            cert: None,
+        }
+    }
 }
 
 words! {

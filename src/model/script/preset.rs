@@ -7,13 +7,17 @@
 //! The manager expands presets into plain steps. The presets `http` and `https` select the HTTP check
 //! instead.
 
-use super::{Expect, StartTls, Step};
+use super::{Expect, Script, StartTls, Step};
 use crate::model::http::{HttpOptions, StatusPattern};
 
 /// The names of all presets (built-in scripts).
 pub const NAMES: [&str; 10] =
     ["http", "https", "smtp", "ssh", "imap", "pop3", "ftp", "redis", "mysql", "postgres"];
 
+/// The presets for mail servers, which announce whether they support STARTTLS.
+pub const MAIL_NAMES: [&str; 3] = ["smtp", "imap", "pop3"];
+
+pub const SMTP_STARTTLS: &[u8] = b"STARTTLS\r\n";
 /// The first digits of negative replies in SMTP and FTP.
 const NEGATIVE_REPLIES: &[&str] = &["4", "5"];
 
@@ -108,6 +112,32 @@ impl Preset {
     }
 }
 
+/// The steps of a mail preset that starts TLS only if the server offers it.
+pub struct OptionalUpgrade {
+    /// Reads the greeting, and asks for the server's capabilities.
+    pub inquiry: Script,
+    /// Follows if they include STARTTLS. It ends with the handshake, so that a server with
+    /// unsupported ciphers still passes.
+    pub upgrade: Script,
+    /// Follows otherwise.
+    pub plain: Script,
+}
+
+impl OptionalUpgrade {
+    /// Returns `None` unless `script` has the plain steps of a mail preset.
+    pub fn of(script: &Script, tls: StartTls) -> Option<OptionalUpgrade> {
+        let preset =
+            MAIL_NAMES.map(Preset::new).into_iter().find(|it| it.steps() == script.steps)?;
+        let Dialogue { greeting, inquiry, upgrade, session } = preset.dialogue(false);
+        let after_inquiry = |steps: &[Step]| steps.trim_prefix(&inquiry[..]).to_vec();
+        Some(OptionalUpgrade {
+            upgrade: Script { steps: [after_inquiry(&upgrade?), vec![Step::Tls(tls)]].concat() },
+            plain: Script { steps: after_inquiry(&session) },
+            inquiry: Script { steps: [greeting, inquiry].concat() },
+        })
+    }
+}
+
 /// Returns whether `bytes` is what a preset sends, and so has no secret. Agents get
 /// presets as plain steps, and can't otherwise tell them from hand-written ones.
 pub fn is_preset_data(bytes: &[u8]) -> bool {
@@ -116,8 +146,8 @@ pub fn is_preset_data(bytes: &[u8]) -> bool {
     }
     let step = send(bytes);
     NAMES.into_iter().map(Preset::new).any(|preset| {
-        let Dialogue { greeting, upgrade, session } = preset.dialogue(false);
-        [greeting, upgrade.unwrap_or_default(), session].concat().contains(&step)
+        let Dialogue { greeting, inquiry, upgrade, session } = preset.dialogue(false);
+        [greeting, inquiry, upgrade.unwrap_or_default(), session].concat().contains(&step)
     })
 }
 
@@ -126,6 +156,8 @@ pub fn is_preset_data(bytes: &[u8]) -> bool {
 struct Dialogue {
     /// The steps that read the server's greeting.
     greeting: Vec<Step>,
+    /// The steps that ask a mail server for its capabilities, even if it doesn't know the command.
+    inquiry: Vec<Step>,
     /// The steps that ask the server to start TLS, or `None` if the protocol has no such upgrade.
     upgrade: Option<Vec<Step>>,
     session: Vec<Step>,
@@ -135,7 +167,8 @@ fn smtp() -> Dialogue {
     let hello = [vec![send(b"EHLO tcpmon.invalid\r\n")], smtp_reply("250")].concat();
     Dialogue {
         greeting: smtp_reply("220"),
-        upgrade: Some([hello.clone(), vec![send(b"STARTTLS\r\n")], smtp_reply("220")].concat()),
+        inquiry: hello.clone(),
+        upgrade: Some([hello.clone(), vec![send(SMTP_STARTTLS)], smtp_reply("220")].concat()),
         session: [hello, vec![send(b"QUIT\r\n"), contains(&["221"], &[])]].concat(),
     }
 }
@@ -150,6 +183,7 @@ fn smtp_reply(code: &str) -> Vec<Step> {
 fn ftp() -> Dialogue {
     Dialogue {
         greeting: ftp_reply("220"),
+        inquiry: Vec::new(),
         upgrade: Some([vec![send(b"AUTH TLS\r\n")], ftp_reply("234")].concat()),
         session: vec![send(b"QUIT\r\n"), contains(&["221"], &[])],
     }
@@ -182,6 +216,7 @@ fn imap() -> Dialogue {
     let greetings = ["* OK", "* Ok", "* ok", "* PREAUTH", "* Preauth", "* preauth"];
     Dialogue {
         greeting: vec![starts_with(&greetings), rest_of_line()],
+        inquiry: vec![send(b"c CAPABILITY\r\n"), line_starts_with(&["c "], &[]), rest_of_line()],
         upgrade: Some(vec![
             send(b"a STARTTLS\r\n"),
             contains(&["a OK", "a Ok", "a ok"], &["a NO", "a BAD"]),
@@ -195,8 +230,11 @@ fn imap() -> Dialogue {
 }
 
 fn pop3() -> Dialogue {
+    let end_of_list =
+        Expect { start: patterns(&["-ERR"]), anywhere: patterns(&["\n."]), reject: Vec::new() };
     Dialogue {
         greeting: vec![starts_with(&["+OK"]), rest_of_line()],
+        inquiry: vec![send(b"CAPA\r\n"), Step::Expect(end_of_list), rest_of_line()],
         upgrade: Some(vec![send(b"STLS\r\n"), starts_with(&["+OK"]), rest_of_line()]),
         session: vec![send(b"QUIT\r\n"), starts_with(&["+OK"])],
     }
@@ -233,6 +271,7 @@ fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
     };
     Dialogue {
         greeting: vec![contains(&["\x00\x0a"], &[])],
+        inquiry: Vec::new(),
         upgrade: Some(vec![send(&mysql_starttls())]),
         session: vec![
             send(&mysql_packet(login_seq, &mysql_login(user, is_upgraded))),
@@ -251,7 +290,7 @@ fn postgres(user: Option<&str>, is_upgraded: bool) -> Dialogue {
         None => postgres_encryption_query(),
     };
     let upgrade = vec![send(POSTGRES_SSL_REQUEST), starts_with(&["S"])];
-    Dialogue { greeting: Vec::new(), upgrade: Some(upgrade), session }
+    Dialogue { upgrade: Some(upgrade), session, ..Dialogue::default() }
 }
 
 /// Returns the steps that ask a PostgreSQL server whether it supports GSSAPI encryption. This

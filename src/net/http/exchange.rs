@@ -131,25 +131,19 @@ impl<S: BufRead> Response<S> {
         self.headers.read_from(&mut self.source, &mut self.budget)
     }
 
+    /// Returns how the end of the body is marked. The headers must have been read.
+    pub fn framing(&self) -> Result<Framing, MessageError> {
+        if self.has_body { self.headers.framing() } else { Ok(Framing::Length(0)) }
+    }
+
     /// Returns a reader for the body.
-    pub fn body(&mut self) -> Result<Body<'_>, MessageError> {
-        let framing = if self.has_body { self.headers.framing()? } else { Framing::Length(0) };
+    pub fn body(&mut self) -> Result<Body<&mut S>, MessageError> {
+        let framing = self.framing()?;
         Ok(Body::new(&mut self.source, framing))
     }
 }
 
 impl Response<ConnectionReader<'_>> {
-    /// Returns the headers that have already arrived, without waiting for more. Returns `None` if no
-    /// body follows them.
-    pub fn peek_body_headers(&self) -> Option<Headers> {
-        let mut budget = self.budget;
-        let mut arrived = &self.source.buffer[self.source.consumed..];
-        let mut headers = Headers::default();
-        // Parsing fails if only some of the headers have arrived, but those are still of use.
-        let _ = headers.read_from(&mut arrived, &mut budget);
-        self.has_body.then_some(headers)
-    }
-
     /// Returns the connection, for example to change its deadline.
     pub fn connection(&mut self) -> &mut Connection {
         self.source.connection
@@ -186,7 +180,7 @@ fn parse_status(line: &[u8]) -> Option<u16> {
 
 /// Buffers the input of a connection.
 pub struct ConnectionReader<'c> {
-    connection: &'c mut Connection,
+    pub connection: &'c mut Connection,
     buffer: Vec<u8>,
     consumed: usize,
 }

@@ -48,7 +48,7 @@ pub fn read_line(
 }
 
 /// The header section of a message.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Headers {
     /// One header per line, each followed by a line feed.
     lines: Vec<u8>,
@@ -166,9 +166,10 @@ pub enum Framing {
 }
 
 /// Reads a body piece by piece, without copying it.
-pub struct Body<'s> {
-    source: &'s mut dyn BufRead,
+pub struct Body<S> {
+    source: S,
     framing: Framing,
+    bytes_read: u64,
     /// The number of bytes left in the body or in its current chunk.
     remaining: u64,
     /// The length of the slice that was returned last. Those bytes have not yet been consumed from
@@ -177,14 +178,24 @@ pub struct Body<'s> {
     next_chunk: ChunkHeader,
 }
 
-impl<'s> Body<'s> {
-    pub fn new(source: &'s mut dyn BufRead, framing: Framing) -> Body<'s> {
+impl<S: BufRead> Body<S> {
+    pub fn new(source: S, framing: Framing) -> Body<S> {
         let remaining = match framing {
             Framing::Length(length) => length,
             Framing::Chunked => 0,
             Framing::Unmarked => u64::MAX,
         };
-        Body { source, framing, remaining, lent: 0, next_chunk: ChunkHeader::default() }
+        let next_chunk = ChunkHeader::default();
+        Body { source, framing, bytes_read: 0, remaining, lent: 0, next_chunk }
+    }
+
+    /// Returns the number of bytes that have been read, including the sizes of chunks.
+    pub fn bytes_read(&self) -> u64 {
+        self.bytes_read
+    }
+
+    pub fn source_mut(&mut self) -> &mut S {
+        &mut self.source
     }
 
     /// Returns the next bytes of the body, or an empty slice at its end. Trailers are not read.
@@ -207,6 +218,7 @@ impl<'s> Body<'s> {
         }
         self.lent = self.remaining.min(available.len() as u64) as usize;
         self.remaining -= self.lent as u64;
+        self.bytes_read += self.lent as u64;
         Ok(&available[..self.lent])
     }
 
@@ -233,6 +245,7 @@ impl<'s> Body<'s> {
     fn read_chunk_size(&mut self) -> Result<u64, MessageError> {
         let mut header = std::mem::replace(&mut self.next_chunk, ChunkHeader::after_chunk());
         for byte in (&mut self.source).bytes() {
+            self.bytes_read += 1;
             match header.push(byte?) {
                 ChunkSize::Incomplete => {}
                 ChunkSize::Known(size) => return Ok(size),

@@ -173,7 +173,7 @@ impl RequestHead {
 
 /// Reads a check-in's body, so that the client can finish sending and read the response, and returns
 /// its start. The request remains valid if its body is incomplete or exceeds the limit.
-fn skim(mut body: Body<'_>) -> Vec<u8> {
+fn skim(mut body: Body<&mut dyn BufRead>) -> Vec<u8> {
     let mut start = Vec::new();
     let mut total = 0;
     while total < IGNORED_BODY_BYTES_MAX {

@@ -1,4 +1,4 @@
-//! Says what to do about a 401 response, which many healthy devices give to everybody.
+//! Reads the authentication schemes that a 401 response offers.
 
 use crate::net::http::message::Headers;
 
@@ -6,19 +6,8 @@ use crate::net::http::message::Headers;
 /// satisfied with a custom header.
 const UNSUPPORTED_SCHEMES: [&str; 3] = ["Digest", "NTLM", "Negotiate"];
 
-const REMEDY: &str = "status=401 checks that the device is alive";
-
-/// Returns advice, unless the server has refused credentials of a scheme that it supports.
-pub(super) fn advice(headers: &Headers, has_credentials: bool) -> Option<String> {
-    match unsupported_scheme(headers) {
-        Some(scheme) => Some(format!("{scheme} authentication is not supported, but {REMEDY}")),
-        None if has_credentials => None,
-        None => Some(format!("without a login, {REMEDY}")),
-    }
-}
-
 /// Returns the scheme that the response asks for, if it offers no supported one.
-fn unsupported_scheme(headers: &Headers) -> Option<&'static str> {
+pub(super) fn unsupported_scheme(headers: &Headers) -> Option<&'static str> {
     if offers(headers, "Basic") || offers(headers, "Bearer") {
         return None;
     }
@@ -38,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_check_with_a_login_gets_advice_only_if_no_offered_scheme_is_supported() {
+    fn a_scheme_is_lacking_only_if_no_supported_one_is_offered() {
         for (challenges, expected) in [
             (r#"digest realm="Basic camera", qop="auth,auth-int""#, Some("Digest")),
             ("Negotiate\r\nWWW-Authenticate: NTLM", Some("NTLM")),
@@ -49,8 +38,7 @@ mod tests {
             let mut headers = Headers::default();
             let text = format!("WWW-Authenticate: {challenges}\r\n\r\n");
             headers.read_from(&mut text.as_bytes(), &mut 1000).unwrap();
-            let advice = advice(&headers, true);
-            assert_eq!(advice.as_ref().and_then(|text| text.split(' ').next()), expected, "{text}");
+            assert_eq!(unsupported_scheme(&headers), expected, "{text}");
         }
     }
 }

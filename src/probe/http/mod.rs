@@ -21,12 +21,15 @@ use super::tcp::cert_default::is_website;
 use super::tcp::script_runner::{quoted, with_address};
 use super::tcp::{self, OpenConnection, io_failure};
 use super::{ProbeOutcome, ProbeRequest, start_sample};
-use crate::base::units::{AddressFilter, HostPort, format_duration, format_size};
+use crate::base::units::{AddressFilter, AddressScope, HostPort, format_duration, format_size};
 use crate::model::http::HttpCheck;
 use crate::model::script::Script;
 use crate::model::{Failure, FailureKind, Mono, Sample, Target, Tls, micros};
-use crate::net::http::exchange::{self, ExchangeError, RESPONSE_HEAD_BYTES_MAX};
-use crate::net::http::message::MessageError;
+use crate::net::http::exchange::{
+    self, ConnectionReader, ExchangeError, RESPONSE_HEAD_BYTES_MAX, Response,
+};
+use crate::net::http::message::{Framing, MessageError};
+use crate::net::position;
 use crate::sys::clock;
 use content::ContentError;
 use navigation::{Navigation, Next, Obstacle, Verdict};
@@ -70,8 +73,10 @@ pub fn probe_once(
     if sample.ok() {
         let connected_us = sample.us;
         let mut navigation = Navigation::new(target, check);
-        navigation.is_website = is_website(resolver, target, sample.addr.as_deref());
-        let mut chain = Chain { request, check, deadline, navigation, body: None };
+        let connected = sample.addr.as_deref();
+        navigation.is_website = is_website(resolver, target, connected);
+        navigation.is_device |= connected.is_some_and(|addr| !AddressScope::is_public(addr.ip()));
+        let mut chain = Chain::new(request, check, deadline, navigation);
         let verdict = chain.follow(&mut sample, &mut connection)?;
         sample.phases.matched = verdict.is_ok().then_some(sample.us - connected_us);
         match verdict {
@@ -99,11 +104,22 @@ struct Chain<'a> {
     check: &'a HttpCheck,
     deadline: Mono,
     navigation: Navigation<'a>,
-    /// The body of the latest response, if it has one.
+    /// The body of the latest response, if its headers have arrived.
     body: Option<UnreadBody>,
+    /// When the latest response had all that the check asks for. What follows adds no latency.
+    answered_at: Option<Mono>,
 }
 
-impl Chain<'_> {
+impl<'a> Chain<'a> {
+    fn new(
+        request: ProbeRequest<'a>,
+        check: &'a HttpCheck,
+        deadline: Mono,
+        navigation: Navigation<'a>,
+    ) -> Chain<'a> {
+        Chain { request, check, deadline, navigation, body: None, answered_at: None }
+    }
+
     /// Sends requests and follows redirects until the check passes or fails, starting on the
     /// open `connection`. The requests' durations are added to the sample, excluding the time
     /// spent closing connections.
@@ -118,10 +134,12 @@ impl Chain<'_> {
             if let Some(resource) = self.request.allowance.shortage() {
                 return Err(resource.to_string());
             }
-            sample.us += micros(clock::mono().since(began));
-            let body = self.body.take().unwrap_or_default();
+            sample.us += micros(self.answered_at.take().unwrap_or_else(clock::mono).since(began));
+            let body = self.body.take();
             if let Next::Finish(verdict) = next {
-                body.plan_close(open);
+                if let Some(body) = body {
+                    body.plan_close(open);
+                }
                 return Ok(verdict);
             }
             if let Some(verdict) = self.reconnect(sample, connection)? {
@@ -138,6 +156,9 @@ impl Chain<'_> {
         began: Mono,
         first_byte_us: &mut Option<u64>,
     ) -> Next {
+        if let Err(failure) = self.navigation.check_plain_server(&open.connection.stream) {
+            return self.fail(failure);
+        }
         open.drain_limit = DRAIN_BYTES_MAX;
         open.connection.stream.deadline = self.deadline;
         let response =
@@ -152,37 +173,30 @@ impl Chain<'_> {
 
         let status = response.status;
         let may_follow = self.navigation.may_follow(status);
-        let needs_body = self.check.needs_body() && self.navigation.accepts(status);
-        self.body =
-            response.peek_body_headers().map(|headers| UnreadBody::new(&headers, needs_body));
+        let is_accepted = self.navigation.accepts(status);
+        let needs_body = self.check.needs_body() && is_accepted;
         if !may_follow && !needs_body {
-            let mut verdict = self.navigation.evaluate_status(status);
-            if let (401, Err(failure)) = (status, &mut verdict) {
-                // The status has decided, so incomplete headers only cost the advice.
-                let _ = response.read_headers();
-                let has_credentials = self.request.target.sends_credentials();
-                if let Some(advice) = challenge::advice(&response.headers, has_credentials) {
-                    failure.text += &format!("; {advice}");
-                }
-            }
-            return Next::Finish(verdict);
+            self.answered_at = Some(clock::mono());
         }
-
         match response.read_headers() {
             // Tolerate truncated headers, because some devices close the connection instead of
             // sending the final blank line.
             Ok(()) | Err(MessageError::Truncated) => {}
+            // The status has decided, so incomplete headers only cost the advice.
+            Err(_) if !may_follow && !is_accepted => {}
             Err(error) => return self.fail(self.read_failure(error, "headers")),
         }
+        self.body = Some(plan_body(&mut response, needs_body));
+
         // Ignore an empty `Location`, as browsers and curl do.
         let location = response.headers.get("location").filter(|location| !location.is_empty());
         if let Some(location) = location.filter(|_| may_follow) {
             return self.navigation.redirect(status, location, &response.headers, clock::wall());
         }
-        if !needs_body {
-            return Next::Finish(self.navigation.evaluate_status(status));
+        if !is_accepted {
+            return Next::Finish(self.navigation.evaluate_refusal(status, &response.headers));
         }
-        match content::examine(self.check, &mut response, self.request.allowance) {
+        match self.read_body(&mut response) {
             Ok(()) => Next::Finish(Ok(None)),
             Err(ContentError::Read(error)) => self.fail(self.read_failure(error, "body")),
             Err(ContentError::NoRoom(text)) => {
@@ -192,6 +206,23 @@ impl Chain<'_> {
                 Next::Finish(Err(self.navigation.explain_content(status, failure)))
             }
         }
+    }
+
+    /// Runs the check's tests of the content, and makes sure that the body doesn't break off.
+    fn read_body(
+        &mut self,
+        response: &mut Response<ConnectionReader<'_>>,
+    ) -> Result<(), ContentError> {
+        let headers = self.check.needs_body().then(|| response.headers.clone());
+        let mut body = response.body()?;
+        if let Some(headers) = headers {
+            content::examine(self.check, &headers, &mut body, self.request.allowance)?;
+        }
+        self.answered_at.get_or_insert_with(clock::mono);
+        if let Some(rest) = &mut self.body {
+            rest.drain(&mut body, self.request.target.timeout)?;
+        }
+        Ok(())
     }
 
     /// Replaces `connection` with one to the current URL. Returns `None` on
@@ -341,6 +372,15 @@ impl Chain<'_> {
         };
         Failure { why, text }
     }
+}
+
+/// Decides how much to read of the body of `response`, besides what a content check needs.
+fn plan_body(response: &mut Response<ConnectionReader<'_>>, is_examined: bool) -> UnreadBody {
+    let stream = &response.connection().stream;
+    let ends = stream.local().zip(stream.peer());
+    let is_nearby = || ends.is_some_and(|(local, peer)| position::is_nearby(local, peer));
+    let framing = response.framing().unwrap_or(Framing::Unmarked);
+    UnreadBody::new(framing, &response.headers, is_examined, &is_nearby)
 }
 
 /// Returns whether the certificate of a later connection needs attention more urgently than the

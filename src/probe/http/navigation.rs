@@ -5,21 +5,22 @@
 //! *endpoint* that the probe connects to. The two differ if the target has a `server_name` or a
 //! `Host` header, for example to probe one server behind a load balancer.
 
+use super::challenge::unsupported_scheme;
 use super::cookies::CookieJar;
 
 use crate::base::keyword::words;
 use crate::base::secret::SecretHeader;
+use crate::base::text::redact::has_marked_secret;
 use crate::base::text::{Join, truncate};
-use crate::base::units::{
-    AddressScope, Host, HostPort, HttpUrl, JoinError, percent_decode_leniently,
-};
+use crate::base::units::{AddressScope, Host, HostPort, HttpUrl, JoinError};
 use crate::model::http::{HttpCheck, Redirects, StatusPattern};
-use crate::model::script::{StartTls, Step};
+use crate::model::script::{CertRule, StartTls, Step};
 use crate::model::{Failure, FailureKind, Target, Wall};
 use crate::net::http::exchange::ClientRequest;
 use crate::net::http::message::Headers;
 use crate::net::http::reply::describe_status;
-use crate::probe::tcp::cert_default::Stakes;
+use crate::net::stream::TimedStream;
+use crate::probe::tcp::cert_default::{Stakes, is_local_device};
 
 /// Maximum number of redirects that are followed. curl has the same limit.
 pub(super) const REDIRECTS_MAX: usize = 50;
@@ -53,7 +54,7 @@ words! {
 }
 
 /// The properties that distinguish one request from another. They are used to detect redirect
-/// loops, in which the same request would be sent twice.
+/// loops, in which the same request would be sent again and again.
 #[derive(PartialEq)]
 struct SentRequest {
     url: HttpUrl,
@@ -65,8 +66,10 @@ struct SentRequest {
 pub(super) struct Navigation<'a> {
     target: &'a Target,
     check: &'a HttpCheck,
-    /// Whether the target is a website, as opposed to a device.
+    /// Whether the target has a public name and only public addresses.
     pub(super) is_website: bool,
+    /// Whether the target is a local host, or was reached at a private address.
+    pub(super) is_device: bool,
     start: HttpUrl,
     /// The URL that the latest redirect pointed to, or `None` if there has been no redirect.
     redirected: Option<HttpUrl>,
@@ -81,8 +84,7 @@ impl<'a> Navigation<'a> {
     /// Starts at the check's own URL. The URL's host is taken from the check's `Host` header, its
     /// `server_name` or the target's address, in that order of preference.
     pub(super) fn new(target: &'a Target, check: &'a HttpCheck) -> Navigation<'a> {
-        let host_header = check.header("host").map(without_port);
-        let site = host_header.or(check.server_name.as_deref());
+        let site = check.site_in_header().or(check.server_name.as_deref());
         let host = site.map_or_else(|| target.address.host.clone(), Host::from);
         let start = HttpUrl {
             is_secure: target.script.has_tls(),
@@ -93,6 +95,7 @@ impl<'a> Navigation<'a> {
             target,
             check,
             is_website: false,
+            is_device: target.address.host.is_local(),
             start,
             redirected: None,
             is_rewritten: false,
@@ -145,6 +148,22 @@ impl<'a> Navigation<'a> {
         let sends_credentials = self.target.sends_credentials()
             && (self.may_send_secrets() || self.has_body() || self.check.redact(path) != path);
         Stakes { is_website: self.is_website, sends_credentials }
+    }
+
+    /// Fails if the current request would carry credentials without TLS to a stranger, whom `stream`
+    /// has reached under the name of a local host.
+    pub(super) fn check_plain_server(&self, stream: &TimedStream) -> Result<(), Failure> {
+        let is_guarded = !self.url().is_secure && self.target.redirect_cert != Some(CertRule::Warn);
+        if !is_guarded || !self.stakes().sends_credentials {
+            return Ok(());
+        }
+        let host = self.endpoint().host;
+        if !host.is_local() || is_local_device(&host, stream) {
+            return Ok(());
+        }
+        let text = "no credentials were sent, because this local name leads to a public address \
+                    in another network (cert=warn sends them)";
+        Err(Failure { why: FailureKind::Unsupported, text: text.to_string() })
     }
 
     /// Returns the host and port to connect to for the current URL.
@@ -339,7 +358,9 @@ impl<'a> Navigation<'a> {
         }
 
         self.redirected = Some(url);
-        let problem = if self.history.contains(&self.sent_request()) {
+        // Allow one return to each page, because a filter may send its clients away and back.
+        let request = self.sent_request();
+        let problem = if self.history.iter().filter(|sent| **sent == request).count() > 1 {
             "redirect loop".to_string()
         } else if self.history.len() > REDIRECTS_MAX {
             format!("more than {REDIRECTS_MAX} redirects")
@@ -390,12 +411,9 @@ impl<'a> Navigation<'a> {
         Ok(Some(describe_unfollowed(&destination, obstacle)))
     }
 
-    /// Returns the result of a check that examines only the status of the final response, and not
-    /// its body. Unless the check is strict, a login after a redirect passes with a note.
-    pub(super) fn evaluate_status(&self, status: u16) -> Verdict {
-        if self.accepts(status) {
-            return Ok(None);
-        }
+    /// Returns the result of a check whose final response has a status that it doesn't accept.
+    /// Unless the check is strict, a login passes with a note.
+    pub(super) fn evaluate_refusal(&self, status: u16, headers: &Headers) -> Verdict {
         let mut failure = self.explain(mismatch(describe_status(status)));
         if self.is_login(status) && !self.is_strict() {
             return Ok(Some(format!("{}, which is taken for a login", failure.text)));
@@ -403,11 +421,35 @@ impl<'a> Navigation<'a> {
         if !self.check.status.is_empty() {
             let expected = self.check.status.iter().join(" or ");
             failure.text += &format!(", expected {expected}");
+        } else if status == 401 {
+            self.explain_challenge(&mut failure, headers);
         }
         if matches!(status, 401 | 403) && self.withholds_secrets() {
             failure.text += "; credentials and secret headers aren't sent there, so check that URL";
         }
         Err(failure)
+    }
+
+    /// Adds advice to the `failure` of a 401 response. If the server wants a scheme that the agent
+    /// lacks, the credentials may be right, so the result becomes unknown.
+    fn explain_challenge(&self, failure: &mut Failure, headers: &Headers) {
+        if !self.has_login() {
+            failure.text += "; without a login, status=401 checks that the server is alive";
+        } else if let Some(scheme) = unsupported_scheme(headers) {
+            let is_enough = self.is_device && !self.check.needs_body();
+            let more = if is_enough { "" } else { " and any content test, and set status=401" };
+            failure.why = FailureKind::Unsupported;
+            failure.text += &format!(
+                "; {scheme} authentication is not supported, so remove the login{more} to check \
+                 that the server is alive"
+            );
+        }
+    }
+
+    /// Returns whether the check has credentials, or sends something like a password in its body.
+    fn has_login(&self) -> bool {
+        let body = self.check.request_body.as_ref();
+        self.target.sends_credentials() || body.is_some_and(|it| has_marked_secret(it.expose()))
     }
 
     /// Returns whether the current request lacks a secret header because of where it goes.
@@ -416,14 +458,15 @@ impl<'a> Navigation<'a> {
         !self.may_send_secrets() && headers.any(|header| self.check.is_secret_header(header))
     }
 
-    /// Returns whether a redirect has led to a login. A 403 counts only on another page, because a
-    /// site that refuses everybody also redirects to HTTPS, or adds a final slash. On somebody else's
-    /// host, a filter for bots counts too.
+    /// Returns whether `status` comes from a login, or from a filter for bots on somebody else's host.
+    /// A site's own 403 is neither, because a server that has lost its files answers that too.
     fn is_login(&self, status: u16) -> bool {
-        let Some(url) = &self.redirected else { return false };
-        status == 401
-            || (status == 403 && page(url) != page(&self.start))
-            || (matches!(status, 403 | 429) && self.has_left_website())
+        match status {
+            401 => self.is_redirected() || (self.is_device && !self.has_login()),
+            403 => self.is_at_other_site(),
+            429 => self.has_left_website(),
+            _ => false,
+        }
     }
 
     /// Like [`Navigation::explain`], but for a failed check of the response body. If the response
@@ -474,18 +517,6 @@ fn is_clients_own(address: &HostPort) -> bool {
 
 fn describe_unfollowed(destination: &str, obstacle: Obstacle) -> String {
     format!("the redirect{destination} was not followed, because {obstacle}")
-}
-
-/// Returns the path of a URL in a form that is the same for all spellings of one page.
-fn page(url: &HttpUrl) -> String {
-    let path = url.path().split(';').next().unwrap_or_default().trim_end_matches('/');
-    percent_decode_leniently(path)
-}
-
-/// Returns the host in the value of a `Host` header.
-fn without_port(authority: &str) -> &str {
-    let (rest, end) = authority.strip_prefix('[').map_or((authority, ':'), |rest| (rest, ']'));
-    rest.split(end).next().unwrap_or_default()
 }
 
 /// Normalizes a host for comparison.
@@ -555,7 +586,7 @@ mod tests {
             let target = target("shop.example:80", "", options);
             let mut navigation = Navigation::new(&target, check_of(&target));
             assert_eq!(redirect(&mut navigation, 301, location), Next::Follow);
-            let text = navigation.evaluate_status(status).unwrap_err().text;
+            let text = navigation.evaluate_refusal(status, &Headers::default()).unwrap_err().text;
             assert_eq!(text.contains("aren't sent there"), is_mentioned, "{options}: {text}");
         }
     }
@@ -618,20 +649,57 @@ mod tests {
     }
 
     #[test]
-    fn forbidden_is_a_login_only_on_another_page() {
-        for (path, location, is_another_page) in [
-            ("/", "https://www.shop.example", false),
-            ("/blog?a=1", "/blog/?b=2", false),
-            ("/blog/", "/%62log;jsessionid=1", false),
-            ("/blog", "/blog/login", true),
-            ("/", "/login?next=/", true),
-        ] {
-            let target = target("shop.example:80", "", &format!(r#""path": "{path}""#));
+    fn forbidden_is_a_login_only_on_another_host() {
+        for (location, is_login) in
+            [("/de/", false), ("https://www.shop.example/login", false), ("//sso.example/", true)]
+        {
+            let target = target("shop.example:80", "", r#""redirects": "any""#);
             let mut navigation = Navigation::new(&target, check_of(&target));
             assert_eq!(redirect(&mut navigation, 301, location), Next::Follow);
-            assert_eq!(navigation.evaluate_status(403).is_ok(), is_another_page, "{location}");
-            assert!(navigation.evaluate_status(401).is_ok(), "{location}");
+            let passes = |status| navigation.evaluate_refusal(status, &Headers::default()).is_ok();
+            assert_eq!([passes(401), passes(403)], [true, is_login], "{location}");
         }
+    }
+
+    #[test]
+    fn a_login_prompt_is_up_only_for_an_ordinary_check_of_a_device() {
+        let (device, website) = ("nas.lan:80", "shop.example:80");
+        for (address, options, scheme, expected) in [
+            (device, "", "Basic", "up"),
+            ("192.168.1.7:80", "", "Digest", "up"),
+            (device, r#""request_body": "page=1""#, "Basic", "up"),
+            (device, r#""request_body": "user=me&password=k3y7""#, "Basic", "down"),
+            (device, r#""body": "Welcome""#, "Digest", "down"),
+            (device, r#""status": 200"#, "Basic", "down"),
+            (device, r#""user": "me""#, "Basic", "down"),
+            (device, r#""user": "me""#, "Digest", "unknown"),
+            (device, r#""user": "me", "status": 200"#, "Digest", "down"),
+            (website, "", "Basic", "down"),
+            (website, r#""user": "me""#, "NTLM", "unknown"),
+        ] {
+            let target = target(address, "", options);
+            let mut headers = Headers::default();
+            let head = format!("WWW-Authenticate: {scheme}\r\n\r\n");
+            headers.read_from(&mut head.as_bytes(), &mut 100).unwrap();
+            let navigation = Navigation::new(&target, check_of(&target));
+            let found = match navigation.evaluate_refusal(401, &headers) {
+                Ok(_) => "up",
+                Err(failure) if failure.why.is_agent_side() => "unknown",
+                Err(_) => "down",
+            };
+            assert_eq!(found, expected, "{address} {options} {scheme}");
+        }
+    }
+
+    #[test]
+    fn a_chain_may_return_to_each_page_once() {
+        let target = target("h:80", "", "");
+        let mut navigation = Navigation::new(&target, check_of(&target));
+        for location in ["/de/", "/filter", "/", "/de/", "/filter"] {
+            assert_eq!(redirect(&mut navigation, 302, location), Next::Follow);
+        }
+        let endless = Next::Finish(Err(mismatch("redirect loop at /".to_string())));
+        assert_eq!(redirect(&mut navigation, 302, "/"), endless);
     }
 
     #[test]
@@ -726,7 +794,7 @@ mod tests {
             navigation.is_website = true;
             assert_eq!(redirect(&mut navigation, 302, location), Next::Follow);
             for status in [401, 403, 404, 429, 503] {
-                let is_up = navigation.evaluate_status(status).is_ok();
+                let is_up = navigation.evaluate_refusal(status, &Headers::default()).is_ok();
                 assert_eq!(is_up, passing.contains(&status), "{location} {status}");
             }
         }

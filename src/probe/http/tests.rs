@@ -57,10 +57,6 @@ fn site(mut stream: TcpStream) {
         "/h2" => "\0\0\0\x04\0\0\0\0\0".to_string(),
         "/nothing" => String::new(),
         "/cut" => "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhel".to_string(),
-        "/stall" => {
-            stream.write_all(b"HTTP/1.1 200 OK\r\n").unwrap();
-            return drop(stream.read(&mut [0]));
-        }
         path => format!("HTTP/1.1 {} Whatever\r\n\r\nhello", &path[1..4]),
     };
     stream.write_all(response.as_bytes()).unwrap();
@@ -109,16 +105,17 @@ fn each_response_has_its_verdict_and_reason() {
             "",
             "unsupported: site.test:PORT: the server speaks only HTTP/2, which this agent lacks",
         ),
+        ("/401", "", "up: 401 Unauthorized, which is taken for a login"),
         (
             "/401",
-            "",
-            "mismatch: 401 Unauthorized; without a login, status=401 checks that the device is alive",
+            hello,
+            "mismatch: 401 Unauthorized; without a login, status=401 checks that the server is alive",
         ),
         (
             "/camera",
             r#", "user": "me""#,
-            "mismatch: 401 Unauthorized; Digest authentication is not supported, but status=401 \
-             checks that the device is alive",
+            "unsupported: 401 Unauthorized; Digest authentication is not supported, so remove the \
+             login to check that the server is alive",
         ),
         ("/camera", r#", "status": 401"#, "up"),
         (
@@ -136,11 +133,7 @@ fn each_response_has_its_verdict_and_reason() {
         ("/go;to=/200", hello, "up"),
         ("/go;to=/502/", "", "mismatch: 502 Bad Gateway after a redirect to /502/"),
         ("/go;to=/502/", r#", "redirects": "none""#, "up"),
-        (
-            "/go;to=403",
-            "",
-            "up: 403 Forbidden after a redirect to /403, which is taken for a login",
-        ),
+        ("/go;to=403", "", "mismatch: 403 Forbidden after a redirect to /403"),
         ("/go;to=/401", r#", "user": "me""#, "mismatch: 401 Unauthorized after a redirect to /401"),
         (
             "/go;to=/200",
@@ -185,7 +178,6 @@ fn each_response_has_its_verdict_and_reason() {
         ),
         ("/ssh", "", "mismatch: site.test:PORT: expected HTTP, got \"SSH-2.0-x\\r\\n\""),
         ("/nothing", "", "closed: site.test:PORT: closed without a response"),
-        ("/cut", "", "up"),
         ("/cut", hello, "closed: site.test:PORT: closed in the middle of the body"),
     ] {
         let options = format!(r#""path": "{path}" {options}"#);
@@ -197,19 +189,62 @@ fn each_response_has_its_verdict_and_reason() {
     }
 }
 
-#[test]
-fn only_a_check_of_the_body_waits_for_more_than_the_status() {
-    let address = format!("127.0.0.1:{}", serve(site));
-    let sample = probe(&target(&address, "", r#""path": "/stall""#)).sample;
-    assert_eq!(sample.failure, None);
-    let phases = sample.phases;
-    assert!(phases.connect.is_some() && phases.first_byte.is_some() && phases.close.is_some());
-    assert!(phases.matched >= phases.first_byte && Some(sample.us) >= phases.matched);
+/// Starts a server that sends `response`, and then closes or stalls. Returns its address.
+fn respond(response: String, stalls: bool) -> String {
+    let port = serve(move |mut stream| {
+        read_request(&stream);
+        if stream.write_all(response.as_bytes()).is_ok() && stalls {
+            drop(stream.read(&mut [0]));
+        }
+    });
+    format!("127.0.0.1:{port}")
+}
 
-    let address = format!("127.0.0.1:{}", serve(site));
-    let waiting = target(&address, r#""timeout": "300ms","#, r#""path": "/stall", "body": "x""#);
-    let failure = probe(&waiting).sample.failure.unwrap();
-    assert_eq!(failure.why, FailureKind::Timeout, "{}", failure.text);
+#[test]
+fn a_page_that_breaks_off_is_down() {
+    let large = format!("Content-Type: text/html\r\nContent-Length: 900000\r\n\r\n{:60000}", "");
+    for (rest, options, is_up) in [
+        ("Content-Length: 5000\r\n\r\n<htm", "", false),
+        ("Content-Length: 5000\r\n\r\n<htm", r#""body": "<h""#, false),
+        ("Content-Length: 5000000\r\n\r\n<htm", "", false),
+        (&large, "", false),
+        (&large.replace("text/html", "image/png"), "", true),
+        ("Content-Length: 5000\r\n\r\n", r#""method": "HEAD""#, true),
+        ("Content-Length: 4\r\n\r\n<htm", "", true),
+        ("Transfer-Encoding: chunked\r\n\r\n4\r\n<htm\r\n", "", false),
+        ("Transfer-Encoding: chunked\r\n\r\n4\r\n<htm\r\n0\r\n\r\n", "", true),
+        ("\r\n<htm", "", true),
+        ("Server: no blank line\r\n", "", true),
+    ] {
+        let address = respond(format!("HTTP/1.1 200 OK\r\n{rest}"), false);
+        let found = describe(probe(&target(&address, "", options)));
+        let expected = if is_up { "up" } else { "closed in the middle of the body" };
+        assert!(found.ends_with(expected), "{rest:.80} {options}: {found}");
+    }
+}
+
+#[test]
+fn a_page_that_stalls_is_down_but_a_stream_may_pause() {
+    let large = format!("Content-Type: text/html\r\nContent-Length: 900000\r\n\r\n{:60000}", "");
+    let cases = [
+        ("", Some("headers")),
+        ("Content-Length: 5000\r\n\r\n<htm", Some("body")),
+        (&large, None),
+        ("Transfer-Encoding: chunked\r\n\r\n4\r\n<htm\r\n", None),
+        ("\r\n--frame", None),
+    ];
+    std::thread::scope(|scope| {
+        for (rest, stalled_part) in cases {
+            scope.spawn(move || {
+                let address = respond(format!("HTTP/1.1 200 OK\r\n{rest}"), true);
+                let sample = probe(&target(&address, r#""timeout": "3s","#, "")).sample;
+                let expected = stalled_part
+                    .map(|part| format!("{address}: timed out waiting 3s for the {part}"));
+                assert_eq!(sample.failure.map(|failure| failure.text), expected, "{rest:.80}");
+                assert!(sample.us < 3_000_000, "the wait is no latency: {rest:.80}");
+            });
+        }
+    });
 }
 
 #[test]
@@ -316,7 +351,7 @@ fn a_late_demand_for_a_client_certificate_counts_as_unsupported_tls() {
             due: clock::mono(),
             is_first: false,
         };
-        let chain = Chain { request, check, deadline: clock::mono(), navigation, body: None };
+        let chain = Chain::new(request, check, clock::mono(), navigation);
         let next = chain.fail(Failure { why: FailureKind::Unsupported, text: String::new() });
         assert_eq!(matches!(next, Next::Finish(Ok(Some(_)))), is_up, "{next:?}");
     }

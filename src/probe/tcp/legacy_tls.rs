@@ -20,7 +20,7 @@ static TARGETS: Mutex<Vec<(Name, HostPort)>> = Mutex::new(Vec::new());
 
 /// Returns which cipher suites to offer in a probe's first TLS handshake.
 pub fn first_offer(target: &Target) -> Offer {
-    if target.script.has_tls() && lock(&TARGETS).iter().any(|entry| is_for(entry, target)) {
+    if target.may_use_tls() && lock(&TARGETS).iter().any(|entry| is_for(entry, target)) {
         Offer::Full
     } else {
         Offer::Usable

@@ -22,6 +22,7 @@ pub(crate) use open_connection::OpenConnection;
 
 use super::{ProbeRequest, start_sample};
 use crate::base::units::AddressFilter;
+use crate::model::script::preset::OptionalUpgrade;
 use crate::model::script::{CertRule, SCRIPT_TIMEOUT, StartTls, Step};
 use crate::model::{CheckKind, Failure, FailureKind, Mono, Sample, Target, Tls, Want, micros};
 use crate::net::connection::evaluate_tls;
@@ -303,11 +304,19 @@ fn run_script(
     // When the connection was established or the TLS handshake ended. Later phases are measured
     // from this time.
     let mut established = clock::mono();
-    let mut runner = ScriptRunner::new(&target.script, established, deadline);
+    let optional_upgrade = optional_upgrade(target);
+    let mut undecided = optional_upgrade.as_ref();
+    let script = undecided.map_or(&target.script, |choice| &choice.inquiry);
+    let mut runner = ScriptRunner::new(script, established, deadline);
     connection.stream.deadline = deadline;
     loop {
         match runner.next(clock::mono())? {
-            RunnerStep::Done => break,
+            RunnerStep::Done => {
+                let Some(choice) = undecided.take() else { break };
+                let is_offered = connection.graceful_close.offers_starttls();
+                let rest = if is_offered { &choice.upgrade } else { &choice.plain };
+                runner = ScriptRunner::new(rest, clock::mono(), deadline);
+            }
             RunnerStep::Send(_)
                 if connection.graceful_close.overrides_script_goodbye()
                     && runner.has_only_sends_left() =>
@@ -365,6 +374,14 @@ fn run_script(
     }
     sample.phases.matched = Some(micros(clock::mono().since(established)));
     Ok(())
+}
+
+/// Returns the steps for a mail check that is to use STARTTLS if the server offers it.
+fn optional_upgrade(target: &Target) -> Option<OptionalUpgrade> {
+    if !target.has_client_defaults || target.script.has_tls() {
+        return None;
+    }
+    OptionalUpgrade::of(&target.script, StartTls::for_address(&target.address))
 }
 
 /// Carries out the handshake of a TLS step. `defaults` is `None` if the step has its own rule.
@@ -458,9 +475,10 @@ fn receive(
 mod tests {
     use super::*;
     use crate::model::script::Expect;
+    use crate::model::script::preset::Preset;
     use crate::model::{ProbeSettings, TEXT_LEN_MAX};
     use crate::net::dial::RETRY_PAUSE;
-    use std::io::{Read, Write};
+    use std::io::{BufRead, BufReader, Read, Write};
     use std::net::{TcpListener, TcpStream};
 
     fn target(port: u16) -> Target {
@@ -606,6 +624,55 @@ mod tests {
             let Failure { why, text } = fail_at_old_server(greeting, steps);
             assert_eq!(why, FailureKind::Unsupported, "{text}");
             assert_eq!(text.ends_with("set script= tls=true"), is_suggested, "{text}");
+        }
+    }
+
+    /// Plays a mail server that gives these `replies` in turn, and starts TLS after a request for it.
+    /// Returns the commands that it got.
+    fn serve_mail(mut stream: TcpStream, replies: &[&str]) -> String {
+        let mut commands = String::new();
+        for reply in replies {
+            stream.write_all(reply.as_bytes()).unwrap();
+            if commands.ends_with("TLS\r\n") {
+                let mut session = crate::net::tls::tests::server::serve(stream, &[]).unwrap();
+                return commands + "<" + str::from_utf8(&session.heard().unwrap()).unwrap();
+            }
+            BufReader::new(&stream).read_line(&mut commands).unwrap();
+        }
+        commands
+    }
+
+    #[test]
+    fn a_mail_check_with_client_defaults_starts_tls_only_if_it_is_offered() {
+        for (preset, replies, expected) in [
+            (
+                "smtp",
+                &["220 a\r\n", "250-a\r\n250-StartTLS\r\n250 SIZE\r\n", "220 go\r\n"][..],
+                "EHLO tcpmon.invalid STARTTLS <QUIT",
+            ),
+            ("smtp", &["220 a\r\n", "250 no-starttls\r\n", "221\r\n"], "EHLO tcpmon.invalid QUIT"),
+            (
+                "imap",
+                &["* OK\r\n", "* CAPABILITY IMAP4rev1 STARTTLS\r\nc OK\r\n", "a OK\r\n"],
+                "c CAPABILITY a STARTTLS <z LOGOUT",
+            ),
+            ("imap", &["* OK\r\n", "c BAD\r\n", "b OK\r\n"], "c CAPABILITY b LOGOUT"),
+            ("pop3", &["+OK\r\n", "+OK\r\nSTLS\r\n.\r\n", "+OK\r\n"], "CAPA STLS <QUIT"),
+            ("pop3", &["+OK\r\n", "+OK\r\nTOP\r\n.\r\n", "+OK\r\n"], "CAPA QUIT"),
+            ("pop3", &["+OK\r\n", "-ERR\r\n", "+OK\r\n"], "CAPA QUIT"),
+        ] {
+            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+            let mut target = target(listener.local_addr().unwrap().port());
+            target.script.steps = Preset::new(preset).steps();
+            target.has_client_defaults = true;
+            let server =
+                std::thread::spawn(move || serve_mail(listener.accept().unwrap().0, replies));
+            let reach = AddressFilter::default();
+            let (sample, open) =
+                probe_tcp(&Resolver::default(), &reach, &target, 0, clock::mono()).unwrap();
+            assert_eq!((sample.failure, sample.tls.is_some()), (None, expected.contains('<')));
+            open.unwrap().close_within(target.timeout);
+            assert_eq!(server.join().unwrap().replace("\r\n", " ").trim_end(), expected);
         }
     }
 

@@ -35,8 +35,7 @@ use crate::manager::evaluate::timeline::{Timeline, keep_latest};
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::Span;
 use crate::model::{
-    Certificate, CheckKind, FailureDetail, FailureKind, MonitoredTarget, Name, Sample, Target,
-    Wall, millis,
+    Certificate, FailureDetail, FailureKind, MonitoredTarget, Name, Sample, Target, Wall, millis,
 };
 
 /// Maximum number of state changes kept per agent and target. This is enough for the outages of an
@@ -214,9 +213,7 @@ impl LiveRow {
             // new one.
             timeline.interval = timeline.interval.max(watched.target.interval);
         }
-        let may_use_tls =
-            watched.target.script.has_tls() || matches!(watched.target.kind, CheckKind::Http(_));
-        if !may_use_tls {
+        if !watched.target.may_use_tls() {
             self.forget_certificate();
         } else if watched.target != self.target {
             self.rotation.restart();

@@ -53,6 +53,12 @@ pub(in crate::manager::command) fn add_list(
     list.and_then(|list| add_parsed(fleet, list, group)).map_err(|it| with_example(it, text))
 }
 
+/// Returns whether `add -` would understand all of `text`, and find a target in it.
+pub(in crate::manager::command) fn is_importable(text: &str) -> bool {
+    let outcome = add_list(&mut Fleet::default(), text, None);
+    outcome.is_ok_and(|outcome| !outcome.added.is_empty() && outcome.invalid == 0)
+}
+
 /// Like [`add_list`], but replaces the targets of `fleet`, and pauses those that the list has disabled.
 pub(in crate::manager::command) fn convert_list(
     fleet: &mut Fleet,

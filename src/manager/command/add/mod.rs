@@ -30,7 +30,7 @@ use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
 use preview::SHOWN_TARGETS_MAX;
 
-pub(super) use list::{EXAMPLE, add_list, convert_list, read_list};
+pub(super) use list::{EXAMPLE, add_list, convert_list, is_importable, read_list};
 pub(super) use preview::dry_run;
 pub use rows::{AddOutcome, add_rows};
 pub(super) use typed::is_setting;

@@ -4,9 +4,12 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 
 use crate::base::text::QUOTES;
+use crate::base::units::refuse_mistaken_host;
 use crate::config::Exchange;
 use crate::fleet::edit::is_target_key;
-use crate::fleet::{Check, Service, SkipReason, parse_service_list, parse_typed_address};
+use crate::fleet::{
+    Check, Service, SkipReason, UDP_PORTS, parse_service_list, parse_typed_address,
+};
 use crate::model::TargetAddress;
 use crate::model::cron::Cron;
 
@@ -161,16 +164,25 @@ fn parse_endpoint(address: &str, has_equals_sign: bool) -> Result<Check, String>
         return Err(RANGE.to_string());
     }
     let has_port = address.contains(':') && !is_ip(address) && !address.ends_with(']');
-    if has_port || address.contains("://") {
+    if address.contains("://") {
         return parse_typed_address(address);
+    }
+    refuse_mistaken_host(address)?;
+    if has_port {
+        let (address, exchange) = parse_typed_address(address)?;
+        if address.kind.uses_tcp() && UDP_PORTS.contains(&address.endpoint.port) {
+            return Err(format!(
+                "this port usually needs UDP, which can't be checked; leave it out to ping the \
+                 host, or write tcp://{address} if it does accept TCP"
+            ));
+        }
+        return Ok((address, exchange));
     }
     if address.is_empty() || !(has_equals_sign || is_ip(address)) {
         return Err(EXPECTED.to_string());
     }
     match TargetAddress::ping(address) {
         Ok(address) => Ok((address, Exchange::default())),
-        // The error about a variable in the host is more specific.
-        Err(error) if address.contains('$') => Err(error),
         Err(_) => Err(HOST_EXPECTED.to_string()),
     }
 }
@@ -223,11 +235,20 @@ mod tests {
             ("pcs=10.0.0.10-20", RANGE),
             ("pcs=10.0.0.10-10.0.0.20:22", RANGE),
             ("dsl=10.0.0.10-static.example.org:22", "dsl=10.0.0.10-static.example.org:22"),
+            ("vpn=tcp://h:51820~web=http://h:500", "vpn=h:51820 + web=h:500"),
+            ("printer=10.0.0.020", "expected an IP address without leading zeros"),
             ("nas", EXPECTED),
             ("nas=", EXPECTED),
             ("web interval", EXPECTED),
         ] {
             assert_eq!(parsed(args), expected, "{args}");
+        }
+    }
+
+    #[test]
+    fn a_bare_udp_port_is_refused() {
+        for args in ["vpn=h:51820", "h:51820", "vpn h 51820"] {
+            assert!(parsed(args).contains("write tcp://h:51820 "), "{args}");
         }
     }
 

@@ -17,8 +17,7 @@ use crate::base::units::{format_size, pluralize};
 use crate::model::http::HttpCheck;
 use crate::model::script::SEARCHED_BYTES_MAX;
 use crate::model::{Failure, FailureKind};
-use crate::net::http::exchange::Response;
-use crate::net::http::message::{Framing, Headers, MessageError};
+use crate::net::http::message::{Body, Framing, Headers, MessageError};
 use crate::probe::allowance::Allowance;
 use buffer::BodyBuffer;
 use charset::{Charset, DECLARATION_BYTES_MAX, Utf8Validator, encode_latin1};
@@ -65,7 +64,7 @@ struct TextSearch<'a> {
     utf8: StreamSearch,
     /// The search for the Latin-1 form of the text, if that is another one and the body may use it.
     latin1: Option<StreamSearch>,
-    /// The same searches with character references, if the body may be HTML.
+    /// The same searches for the text as a reader sees it, if the body may be HTML.
     html: Vec<HtmlSearch>,
     /// Validates a body without a declared character set, if the text has no Latin-1 form.
     validator: Option<Utf8Validator>,
@@ -115,20 +114,20 @@ impl<'a> TextSearch<'a> {
     }
 }
 
-/// Tests the response's body against `check`, reading only as much as is needed. The headers must
-/// have been read.
-pub(super) fn examine<S: BufRead>(
+/// Tests the body of a response against `check`, reading only as much as is needed.
+pub(super) fn examine(
     check: &HttpCheck,
-    response: &mut Response<S>,
+    headers: &Headers,
+    body: &mut Body<impl BufRead>,
     allowance: &Allowance,
 ) -> Result<(), ContentError> {
     let has_json = check.needs_json();
     let limit = if has_json { JSON_BYTES_MAX } else { SEARCHED_BYTES_MAX };
-    require_uncompressed(check, &response.headers)?;
+    require_uncompressed(check, headers)?;
     let mut buffered =
         BodyBuffer::new(if has_json { JSON_BYTES_MAX } else { DECLARATION_BYTES_MAX }, allowance);
     if has_json {
-        match response.headers.framing()? {
+        match headers.framing()? {
             Framing::Length(len) if len > limit as u64 => return Err(too_large(limit)),
             Framing::Length(len) => {
                 buffered.set_length(len as usize).map_err(ContentError::NoRoom)?
@@ -137,7 +136,7 @@ pub(super) fn examine<S: BufRead>(
         }
     }
 
-    let content_type = response.headers.get("content-type").unwrap_or_default();
+    let content_type = headers.get("content-type").unwrap_or_default();
     let declared = Charset::named_after("charset=", content_type);
     let is_html = content_type.is_empty()
         || String::from_utf8_lossy(content_type).to_ascii_lowercase().contains("html");
@@ -146,7 +145,6 @@ pub(super) fn examine<S: BufRead>(
         check.body_absent.as_deref().map(|text| TextSearch::new(text, declared, is_html));
     let mut len = 0;
 
-    let mut body = response.body()?;
     loop {
         let piece = body.next_piece()?;
         if piece.is_empty() {
@@ -172,7 +170,7 @@ pub(super) fn examine<S: BufRead>(
     let buffered = buffered.bytes();
     let start = &buffered[..buffered.len().min(DECLARATION_BYTES_MAX)];
     let charset = Charset::of_body(start, declared)
-        .or_else(|| response.headers.list("content-encoding").find_map(coding_as_charset));
+        .or_else(|| headers.list("content-encoding").find_map(coding_as_charset));
 
     // A certain failure takes precedence over an undecided search.
     if let Some(search) = required.as_ref().filter(|search| search.is_absent(charset)) {

@@ -3,6 +3,7 @@
 use std::io::{BufReader, Read};
 
 use super::*;
+use crate::net::http::exchange::Response;
 use crate::probe::http::tests::{check_of, target};
 use crate::sys::clock::simulated::SeededRng;
 
@@ -11,7 +12,9 @@ fn outcome_of(options: &str, response: impl BufRead) -> String {
     let target = target("h:80", "", options);
     let mut response = Response::read(response, "GET").unwrap();
     response.read_headers().unwrap();
-    match examine(check_of(&target), &mut response, &Allowance::of_test()) {
+    let headers = response.headers.clone();
+    let mut body = response.body().unwrap();
+    match examine(check_of(&target), &headers, &mut body, &Allowance::of_test()) {
         Ok(()) => "up".to_string(),
         Err(ContentError::Unmet(failure)) => format!("{}: {}", failure.why, failure.text),
         Err(ContentError::Read(error)) => format!("{error:?}"),
@@ -68,7 +71,7 @@ fn text_is_searched_in_the_character_set_of_the_page() {
 }
 
 #[test]
-fn text_in_html_also_matches_its_character_references() {
+fn text_in_html_also_matches_as_a_reader_sees_it() {
     let html = "Content-Type: text/html; charset=utf-8";
     let latin1 = "Content-Type: Text/HTML; charset=iso-8859-1";
     for (text, header, body, is_found) in [
@@ -88,6 +91,21 @@ fn text_in_html_also_matches_its_character_references() {
         ("Miller & Daughters", html, b"Miller &amp; Sons", false),
         ("<b>", html, b"&amp;lt;b&amp;gt;", false),
         ("ab", html, b"a&#;b a&#99999999999;b a&#xd800;b a&copy;b", false),
+        (
+            "Öl für ¡5 €! ÿ×ß",
+            html,
+            b"&Ouml;l f&uuml;r &iexcl;5 &euro;&excl; &yuml;&times;&szlig;",
+            true,
+        ),
+        ("„a“ – b… Ÿ™", latin1, b"&bdquo;a&ldquo; &ndash; b&hellip; &Yuml;&trade;", true),
+        ("öl", html, b"&Ouml;l", false),
+        ("Öffnungszeiten", html, "Öff\u{ad}nungs&shy;zeiten".as_bytes(), true),
+        ("not  found\nhere", html, b"not\r\n\t found &nbsp; here", true),
+        ("5 € !", html, "5\u{202f}€&thinsp;!".as_bytes(), true),
+        ("a b", html, b"\xe2a\n\nb", true),
+        ("not found", html, b"notfound", false),
+        ("notfound", html, b"not\nfound", false),
+        ("not found", "Content-Type: text/plain", b"not\nfound", false),
     ] {
         for (key, is_up) in [("body", is_found), ("body_absent", !is_found)] {
             let options = format!(r#""{key}": {}"#, crate::base::json::quote(text));
@@ -170,7 +188,7 @@ fn a_failed_json_test_names_the_field_and_the_test() {
     for (body, expected) in [
         (r#"{"n": 9, "l": "ab"}"#, "up"),
         (r#"{"n": 10}"#, "mismatch: json: n is 10, expected a number of at most 9"),
-        (r#"{"n": "5"}"#, "mismatch: json: n is \"5\", expected a number of at least 1"),
+        (r#"{"n": "n/a"}"#, "mismatch: json: n is \"n/a\", expected a number of at least 1"),
         (r#"{"n": 1}"#, "mismatch: json: l is missing, expected a length of at least 2"),
         (
             r#"{"n": 1, "l": [0]}"#,

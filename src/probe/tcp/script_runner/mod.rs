@@ -10,7 +10,7 @@ use std::fmt::Display;
 use crate::base::secret::{RequestPart, redactor_for};
 use crate::base::text::{Join, truncate};
 use crate::base::units::{format_duration, format_size};
-use crate::model::script::preset::is_preset_data;
+use crate::model::script::preset::{SMTP_STARTTLS, is_preset_data};
 use crate::model::script::{
     Expect, RESPONSE_BYTES_MAX, SEARCHED_BYTES_MAX, Script, StartTls, Step, TEXT_BYTES_MAX, escape,
 };
@@ -201,7 +201,10 @@ impl<'s> ScriptRunner<'s> {
         let match_end = find_match_end(&self.response, expect, searched);
         let rejected = find_rejected(&self.response, searched, self.mid_line, &expect.reject);
         if let Some(at) = rejected.filter(|at| match_end.is_none_or(|end| *at < end)) {
-            let text = format!("got {}, which is rejected", excerpt(&self.redacted(at)));
+            let mut text = format!("got {}, which is rejected", excerpt(&self.redacted(at)));
+            if self.sent().last() == Some(SMTP_STARTTLS) {
+                text += "; the server refuses STARTTLS, and tls=false checks it without";
+            }
             return Err(Failure { why: FailureKind::Mismatch, text });
         }
         if let Some(end @ 1..) = match_end {
@@ -249,12 +252,17 @@ impl<'s> ScriptRunner<'s> {
 
     /// Returns the response from offset `start` on, without the secrets that the script has sent.
     fn redacted(&self, start: usize) -> Vec<u8> {
-        let done = &self.script[..self.script.len() - self.steps.len()];
-        let sent = done.iter().filter_map(|step| match step {
-            Step::Send(bytes) if !is_preset_data(bytes) => Some(RequestPart::Send(bytes)),
-            _ => None,
-        });
+        let sent = self.sent().filter(|bytes| !is_preset_data(bytes)).map(RequestPart::Send);
         redactor_for(sent).redact_bytes(&self.response[start..])
+    }
+
+    /// Returns the data of the `send` steps that are done.
+    fn sent(&self) -> impl Iterator<Item = &[u8]> {
+        let done = &self.script[..self.script.len() - self.steps.len()];
+        done.iter().filter_map(|step| match step {
+            Step::Send(bytes) => Some(&bytes[..]),
+            _ => None,
+        })
     }
 
     /// Builds the failure for an unexpected response. HTTP and PostgreSQL errors get a

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use crate::base::units::Host;
-use crate::config::Exchange;
+use crate::config::script::{Exchange, TlsMode};
 use crate::fleet::{Fleet, FleetTarget, Service};
 use crate::manager::command::add::names;
 use crate::model::{Name, TargetAddress};
@@ -108,7 +108,9 @@ pub(super) fn twin_at_home<'f>(
 pub(super) fn has_check(target: &FleetTarget, row: &Service, listed: &Exchange) -> bool {
     let existing = &target.exchange;
     let (Some(old), Some(new)) = (existing.http_preset(), listed.http_preset()) else {
-        let is_same_protocol = existing.tls == listed.tls && existing.script == listed.script;
+        // STARTTLS is only the default of `submission://`, so the target may have another `tls`.
+        let is_same_tls = existing.tls == listed.tls || listed.tls == Some(TlsMode::StartTls);
+        let is_same_protocol = is_same_tls && existing.script == listed.script;
         // Earlier releases ignored a list's type column, and importing it again must add nothing.
         let only_connects =
             Exchange { is_tls_implied: existing.is_tls_implied, ..Exchange::default() };

@@ -124,7 +124,10 @@ pub(super) fn new_target<'f>(
     let title = row.names.first().and_then(|typed| naming::title(typed));
     let target =
         FleetTarget { exchange, title, group: row.group.clone(), ..FleetTarget::at(name, address) };
-    Ok(RowTarget::New(Box::new(target)))
+    match target.mistakes().pop() {
+        Some(mistake) => Err(SkipReason::Unparsable(mistake)),
+        None => Ok(RowTarget::New(Box::new(target))),
+    }
 }
 
 /// Returns the first of `names` that no target has. If all are taken, returns the first with a number

@@ -6,10 +6,10 @@ mod rows;
 
 use std::io::{self, Read};
 
-use super::list::{add_list, read_list};
+use super::list::{add_list, is_importable, read_list};
 use super::{add_rows, parse_typed_targets};
 use crate::config::FLEET_BYTES_MAX;
-use crate::fleet::{Fleet, KeyRule, parse_service_list};
+use crate::fleet::{Fleet, KeyRule, parse_fleet, parse_service_list};
 
 /// Adds a list to a fleet, and returns the new targets followed by the skipped rows.
 fn added(fleet: &mut Fleet, list: &str) -> String {
@@ -24,6 +24,39 @@ fn added(fleet: &mut Fleet, list: &str) -> String {
 fn a_target_may_be_called_urgent() {
     let rows = parse_typed_targets(&["a=h:1", "urgent=nas", "urgent=false"].map(String::from));
     assert_eq!(Vec::from_iter(rows.iter().map(|row| row.endpoint.is_ok())), [true, true, false]);
+}
+
+#[test]
+fn a_file_with_a_section_for_each_host_is_refused() {
+    for (list, is_read) in [
+        ("[a]\ntype=ping\nhost=10.0.0.1\n", false),
+        ("[a]\nHost = 10.0.0.1\n[b]\nHost = 10.0.0.2\n", false),
+        ("*** Targets ***\n+ a\nmenu = A\nhost = 10.0.0.1\n+ b\nhost = 10.0.0.2\n", false),
+        ("[office]\nhost=10.0.0.1\nnas=10.0.0.7:445\n", true),
+        ("[web]\na ansible_host=10.0.0.1\n[web:vars]\nhost=a\nport=80\n", true),
+    ] {
+        assert_eq!(add_list(&mut Fleet::default(), list, None).is_ok(), is_read, "{list}");
+        assert_eq!(is_importable(list), is_read, "{list}");
+    }
+}
+
+#[test]
+fn a_row_that_would_give_wrong_verdicts_is_left_out() {
+    for (list, expected) in [
+        ("vpn=h:51820", "uses UDP"),
+        ("api=http://h/?key=${KEY}", "write ${env:NAME}"),
+        ("name,host,protocol\nvpn,h:51820,tcp", "vpn h:51820"),
+        ("name,ip,port\nprinter,10.0.0.020,9100", "leading zeros"),
+    ] {
+        let found = added(&mut Fleet::default(), list);
+        assert!(found.contains(expected), "{list}: {found}");
+    }
+}
+
+#[test]
+fn a_submission_target_without_starttls_is_not_added_again() {
+    let text = br#"{"targets": [{"name": "m", "address": "h:587", "script": "smtp"}]}"#;
+    assert_eq!(added(&mut parse_fleet(text, KeyRule::Waived).unwrap(), "m=submission://h"), "");
 }
 
 #[test]
@@ -168,7 +201,7 @@ fn hints_fit_the_place_and_the_check() {
         ("a=mqtts://h", "only connects", false),
         ("a=wss://h", "certificate", true),
     ] {
-        let mut fleet = crate::fleet::parse_fleet(text, KeyRule::Waived).unwrap();
+        let mut fleet = parse_fleet(text, KeyRule::Waived).unwrap();
         let mut placements = crate::fleet::Placements::default();
         placements.locate(&fleet, Some(&["192.168.1.0/24".parse().unwrap()]), &|_| None);
         let mut outcome = super::add_typed(&mut fleet, &[target.to_string()], None).unwrap();
@@ -180,7 +213,7 @@ fn hints_fit_the_place_and_the_check() {
 #[test]
 fn sites_may_have_devices_with_one_name_and_address() {
     let text = r#"{"agents":[{"name":"pi","dials_in":true}],"groups":[{"name":"c3","agents":["pi"]},{"name":"c7","agents":["pi"]}]}"#;
-    let mut fleet = crate::fleet::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+    let mut fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
     let by_group = "probed by pi, because its group";
     let without_site = "\nc8-nas: probed by local, because a group's private address isn't tried by the \
          agents of other groups (pi); if the device is in the network of pi, run: tcpmon-manager set c8-nas agents=pi\n\
@@ -266,7 +299,7 @@ fn a_text_is_no_list() {
     assert!(read_list(long).unwrap_err().to_string().starts_with("the list is longer than "));
     assert_eq!(
         read_list(&b"nas\r\nK\xfcche"[..]).unwrap_err().to_string(),
-        "read the list: line 2: not UTF-8 text: save the file as UTF-8"
+        "read the list: line 2: not UTF-8 text: save the file as UTF-8 (in Excel, as \"CSV UTF-8\")"
     );
 }
 
@@ -299,7 +332,7 @@ fn surprising_names_schemes_and_groups_come_with_a_next_step() {
         ("nas 10.0.0.7:445", "shop", "tcpmon-manager invite NAME --group shop"),
         ("[::1]:25", "", "0 added, 1 already present"),
     ] {
-        let mut fleet = crate::fleet::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        let mut fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
         let mut rows = parse_service_list(list);
         rows[0].group = group.parse().ok();
         let outcome = add_rows(&mut fleet, &rows).to_string();
@@ -371,7 +404,7 @@ fn a_pinged_host_wins_over_an_unused_url_field() {
 fn imported(list: &str, group: Option<&str>) -> Result<(String, String), String> {
     let text = r#"{"groups":[{"name":"bakery","title":"Bäckerei am Markt"},{"name":"dental-office"}],
         "targets":["old 10.9.9.9:443"]}"#;
-    let mut fleet = crate::fleet::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+    let mut fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
     let group = group.map(|group| group.parse().unwrap());
     let outcome = add_list(&mut fleet, list, group.as_ref()).map_err(|error| error.to_string())?;
     let again = add_list(&mut fleet, list, group.as_ref()).unwrap();
@@ -449,7 +482,7 @@ fn an_ssh_configuration_gives_its_named_hosts() {
 #[test]
 fn numbered_and_lettered_groups_are_no_typos() {
     let groups = br#"{"groups": [{"name": "shop-a"}]}"#;
-    let fleet = crate::fleet::parse_fleet(groups, KeyRule::Waived).unwrap();
+    let fleet = parse_fleet(groups, KeyRule::Waived).unwrap();
     for (group, is_typo) in
         [("shop-b", false), ("shop-2", false), ("shpo-a", true), ("shop_a", true)]
     {
@@ -474,7 +507,7 @@ fn a_list_adds_no_twins_once_its_groups_exist() {
         let mut fleet = Fleet::default();
         add_list(&mut fleet, &format!("Site,Name,Address\n{first}"), None).unwrap();
         let groups = br#"{"groups": [{"name": "a"}, {"name": "b"}]}"#;
-        fleet.groups = crate::fleet::parse_fleet(groups, KeyRule::Waived).unwrap().groups;
+        fleet.groups = parse_fleet(groups, KeyRule::Waived).unwrap().groups;
 
         let list = format!("Site,Name,Address\n{second}");
         let outcome = add_list(&mut fleet, &list, group.as_ref()).unwrap();
