@@ -41,6 +41,8 @@ pub struct Exchange {
     pub is_tls_implied: bool,
     /// Whether those keys make a mail preset use STARTTLS if the server offers it.
     pub tries_starttls: bool,
+    /// Why the URL that the fleet file has for this check can't work. It disables the check.
+    pub url_mistake: Option<String>,
 }
 
 /// When the TLS handshake starts.
@@ -148,6 +150,12 @@ impl Exchange {
         address: &HostPort,
         environment: Environment<'_>,
     ) {
+        if self.url_mistake.is_some() {
+            // Only an HTTP check can tell its agent that it is disabled.
+            let check = HttpCheck { disabled: self.url_mistake.clone(), ..HttpCheck::default() };
+            settings.kind = CheckKind::Http(Arc::new(check));
+            return;
+        }
         let Some(check) = self.http_check(environment) else {
             settings.script = self.expand(address);
             settings.has_client_defaults = settings.script.has_tls() || self.tries_starttls;

@@ -142,6 +142,12 @@ fn scheme_problem(text: &str) -> Option<String> {
     ))
 }
 
+/// Returns a message if `text` contains a URL that is valid, but can't lead to the service that it
+/// means. A fleet file with such a URL still loads, so that its other targets are monitored.
+pub(super) fn url_mistake(text: &str) -> Option<String> {
+    url_problem(text).filter(|_| has_password_as_port(text) || has_udp_scheme(text))
+}
+
 /// Returns a message if `text` contains a URL that is valid, but wouldn't check what it is meant to.
 pub fn url_problem(text: &str) -> Option<String> {
     if has_password_as_port(text) {
@@ -259,15 +265,15 @@ pub fn parse_typed_address(text: &str) -> Result<(TargetAddress, Exchange), Stri
     url_problem(text).map_or_else(|| parse_written_address(text), Err)
 }
 
-/// Like [`parse_typed_address`], for a fleet file. That still loads if a password passes for a port, so
-/// that its other targets are monitored.
+/// Like [`parse_typed_address`], for a fleet file. If a password passes for a port, the check is
+/// disabled.
 pub(super) fn parse_written_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
     if let Some(message) = scheme_problem(text) {
         return Err(message);
     }
     let (address, exchange) = parse_address(&protect_passwords(text))?;
     require_interface(&address.endpoint.host)?;
-    Ok((address, exchange))
+    Ok((address, Exchange { url_mistake: url_mistake(text), ..exchange }))
 }
 
 /// Fails for a link-local address without its interface, because no probe could reach it.
@@ -427,6 +433,25 @@ mod tests {
             let fleet = format!(r#"{{"targets":["{text}"]}}"#);
             let problems = parse_fleet(fleet.as_bytes(), KeyRule::Waived).unwrap_err();
             assert!(problems[0].to_string().contains("uses UDP"), "{}", problems[0]);
+        }
+    }
+
+    #[test]
+    fn a_url_that_cannot_work_disables_its_check() {
+        for (target, remedy) in [
+            (r#""a snmp://h:161""#, Some("ping://HOST")),
+            (r#""a postgres://shop:1984?winter@db""#, Some("%3F")),
+            (r#"{"url": "https://ann:1984?winter@nas"}"#, Some("%3F")),
+            (r#""a snmp://h:10161""#, None),
+            (r#""a htps://h:443""#, None),
+        ] {
+            let fleet = parse_fleet(format!("[{target}]").as_bytes(), KeyRule::Waived).unwrap();
+            let reason = match &fleet.targets().next().unwrap().kind {
+                CheckKind::Http(check) => check.disabled.clone(),
+                _ => None,
+            };
+            assert_eq!(reason.is_some(), remedy.is_some(), "{target}");
+            assert!(reason.unwrap_or_default().contains(remedy.unwrap_or("")), "{target}");
         }
     }
 

@@ -13,9 +13,12 @@ mod ping;
 pub(crate) mod schedule;
 pub mod tcp;
 
+use std::net::IpAddr;
+
 use crate::base::text::truncate;
-use crate::base::units::AddressFilter;
-use crate::model::{CheckKind, Mono, Sample, TEXT_LEN_MAX, Target, micros};
+use crate::base::units::{AddressFilter, Host};
+use crate::model::{CheckKind, Failure, FailureKind, Mono, Sample, TEXT_LEN_MAX, Target, micros};
+use crate::net::dial::LACKS_INTERFACE;
 use crate::net::resolve::Resolver;
 use crate::sys::clock;
 use allowance::Allowance;
@@ -59,6 +62,11 @@ pub(crate) struct ProbeOutcome {
 /// Fails only if this host or the request's allowance lacks resources, such as file descriptors. If
 /// the target is down, the function returns `Ok` with a failed [`Sample`].
 pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
+    if matches!(request.target.address.host, Host::Ip(IpAddr::V6(ip)) if ip.is_unicast_link_local())
+    {
+        return Ok(skip(request, LACKS_INTERFACE.to_string()));
+    }
+
     // The other kinds' functions are never inlined, because their variables would cost every thread
     // that waits for a TCP connection another page of stack.
     let mut note = None;
@@ -91,6 +99,17 @@ pub(crate) fn probe_once(request: ProbeRequest<'_>) -> tcp::Probed {
         }
         _ => Ok((run(request)?.sample, None)),
     }
+}
+
+/// Returns the outcome of a check that can't run for this `reason`, which makes its target unknown.
+#[inline(never)]
+fn skip(request: ProbeRequest<'_>, reason: String) -> ProbeOutcome {
+    let mut sample = start_sample(request.target, request.due);
+    sample.failure = Some(Failure { why: FailureKind::Local, text: reason });
+    // Report a DNS duration of zero rather than `None`. Managers interpret a `Local` failure that
+    // has no DNS duration as "no name server responded".
+    sample.phases.dns = Some(0);
+    ProbeOutcome { sample, note: None }
 }
 
 /// Fits a failure's message into a record. If the name has several addresses, adds the one that was probed.

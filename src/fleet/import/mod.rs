@@ -33,7 +33,7 @@ use std::collections::BTreeSet;
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::target_address::{default_name_for, parse_address, protect_passwords};
+use super::target_address::{default_name_for, parse_address, protect_passwords, url_mistake};
 use super::{Fleet, FleetTarget};
 use crate::base::units::{Host, HostPort, has_leading_zeros};
 use crate::config::script::Exchange;
@@ -245,6 +245,8 @@ impl FromStr for FleetTarget {
         }
         let name =
             service.names.first().cloned().unwrap_or_else(|| default_name_for(&address)).parse()?;
+        let mistake = url_mistake(&service.text).filter(|_| address.kind.uses_tcp());
+        let exchange = Exchange { url_mistake: mistake, ..exchange };
         Ok(FleetTarget { exchange, ..FleetTarget::at(name, address) })
     }
 }

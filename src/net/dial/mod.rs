@@ -21,6 +21,8 @@ use errors::ErrorClass;
 use happy_eyeballs::Attempt;
 pub use happy_eyeballs::CloseSurplus;
 
+pub const LACKS_INTERFACE: &str =
+    "a link-local address can't be reached without an interface, as in [fe80::7%eth0]";
 /// The pause before each retry.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
@@ -271,9 +273,9 @@ fn disambiguate(error: io::Error, addr: &SocketAddr) -> io::Error {
         // For a link-local address, `InvalidInput` means that no interface was specified, so say
         // that instead. For other addresses it indicates a blackhole route, and the error is left
         // unchanged.
-        io::ErrorKind::InvalidInput if addr.ip().is_unicast_link_local() => io::Error::other(
-            "a link-local address can't be reached without an interface, as in [fe80::7%eth0]",
-        ),
+        io::ErrorKind::InvalidInput if addr.ip().is_unicast_link_local() => {
+            io::Error::other(LACKS_INTERFACE)
+        }
         _ => error,
     }
 }

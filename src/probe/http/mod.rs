@@ -20,7 +20,7 @@ use std::time::Duration;
 use super::tcp::cert_default::is_website;
 use super::tcp::script_runner::{quoted, with_address};
 use super::tcp::{self, OpenConnection, io_failure};
-use super::{ProbeOutcome, ProbeRequest, start_sample};
+use super::{ProbeOutcome, ProbeRequest, skip};
 use crate::base::units::{AddressFilter, AddressScope, HostPort, format_duration, format_size};
 use crate::model::http::HttpCheck;
 use crate::model::script::Script;
@@ -63,7 +63,7 @@ pub fn probe_once(
 ) -> Result<(ProbeOutcome, Option<OpenConnection>), String> {
     let ProbeRequest { resolver, reach, target, retries, due, .. } = request;
     if let Some(reason) = &check.disabled {
-        return Ok((ProbeOutcome { sample: disabled(request, reason), note: None }, None));
+        return Ok((skip(request, format!("disabled by the manager: {reason}")), None));
     }
 
     let deadline = clock::mono().after(target.timeout);
@@ -85,17 +85,6 @@ pub fn probe_once(
         }
     }
     Ok((ProbeOutcome { sample, note }, connection))
-}
-
-/// Returns the probe result for an HTTP check that is disabled for the given reason.
-fn disabled(request: ProbeRequest<'_>, reason: &str) -> Sample {
-    let mut sample = start_sample(request.target, request.due);
-    let text = format!("disabled by the manager: {reason}");
-    sample.failure = Some(Failure { why: FailureKind::Local, text });
-    // Report a DNS duration of zero rather than `None`. Managers interpret a `Local` failure that
-    // has no DNS duration as "no name server responded".
-    sample.phases.dns = Some(0);
-    sample
 }
 
 /// The state of one probe's sequence of HTTP requests, including redirects.

@@ -248,6 +248,12 @@ fn a_page_that_stalls_is_down_but_a_stream_may_pause() {
 }
 
 #[test]
+fn a_link_local_address_without_its_interface_is_unknown() {
+    let sample = probe(&target("[fe80::7]:80", "", "")).sample;
+    assert!(sample.is_unknown() && sample.tries == 0, "{sample:?}");
+}
+
+#[test]
 fn a_large_body_is_not_downloaded() {
     for framing in ["Content-Length: 1000000000", "Server: endless"] {
         let (sender, receiver) = std::sync::mpsc::channel();
