@@ -11,6 +11,7 @@ use super::words::{
 };
 use super::{Cell, Exchange, Origin, Role, Service};
 use crate::base::text::QUOTES;
+use crate::base::units::has_leading_zeros;
 use crate::model::cron::Cron;
 
 const CELL_SEPARATORS: [char; 3] = [',', ';', '|'];
@@ -99,6 +100,8 @@ pub(super) fn without_login(line: &str) -> Option<String> {
 fn infer_roles<'a>(texts: &[&'a str], origin: Origin) -> Option<Vec<Cell<'a>>> {
     let find_ports = |start| (start..texts.len()).find(|at| is_port_list(trim_markup(texts[*at])));
     let address_index = texts.iter().position(|text| is_address(text));
+    let address_index =
+        address_index.or_else(|| texts.iter().position(|it| has_leading_zeros(trim_markup(it))));
     let host = address_index.or_else(|| Some(find_ports(1)? - 1))?;
     // A low number that doesn't follow the host is rather a count, or a switch's socket.
     let port = find_ports(host + 1).filter(|at| {

@@ -5,6 +5,7 @@ use super::words::{
     has_digit, has_letter, is_address, is_digit, is_number, is_one_of, trim_markup,
 };
 use super::{Cell, Role, has_role};
+use crate::base::units::has_leading_zeros;
 
 /// The well-known TCP ports that could also be the two parts of a number such as `22,443`.
 const SHORT_PORTS: &str = "21 22 23 25 53 110 111 135 139 143 389 443 445 465 515 548 554 587 631 \
@@ -41,7 +42,8 @@ pub(super) fn has_ports(cell: &Cell) -> bool {
 pub(super) fn is_port_list(cell: &str) -> bool {
     let is_port = |it: &str| it.starts_with(is_digit) && !it.contains(':');
     let is_part = |it| is_port(it) || matches!(it, "" | "open") || find_protocol(it).is_some();
-    has_digit(cell) && !is_address(cell) && cell.split([' ', ',', '/', '&', '+']).all(is_part)
+    let is_host = is_address(cell) || has_leading_zeros(cell);
+    has_digit(cell) && !is_host && cell.split([' ', ',', '/', '&', '+']).all(is_part)
 }
 
 /// Returns whether a `cell` without a heading is meant as a port, as `70000` and `44x` are. It may

@@ -47,6 +47,8 @@ fn a_row_that_would_give_wrong_verdicts_is_left_out() {
         ("api=http://h/?key=${KEY}", "write ${env:NAME}"),
         ("name,host,protocol\nvpn,h:51820,tcp", "vpn h:51820"),
         ("name,ip,port\nprinter,10.0.0.020,9100", "leading zeros"),
+        ("10.0.0.020,printer,9100", "leading zeros"),
+        ("printer 10.0.0.020 9100", "leading zeros"),
     ] {
         let found = added(&mut Fleet::default(), list);
         assert!(found.contains(expected), "{list}: {found}");
@@ -377,7 +379,7 @@ fn a_typed_host_without_a_port_is_pinged_and_the_user_is_told() {
         ("a=gw.lan b=fd00::1 c=h:7 d=h", "ping://gw.lan ping://[fd00::1] h:7 ping://h", PINGED),
         ("a=10.0.0.1 445", "10.0.0.1:445", ""),
         ("a=dns://h/x b=dns://h/x?type=MX", "dns://h/x dns://h/x?type=MX", ""),
-        ("a=http://h/?key=${KEY}", "h:80", "write ${env:NAME}"),
+        ("a=http://h/?key=${env:KEY}", "h:80", ""),
         ("a=dns://h:53", "dns://h:53", ""),
     ] {
         let words: Vec<String> = typed.split(' ').map(str::to_string).collect();
