@@ -59,7 +59,7 @@ pub struct Sample {
     /// that got no response, and older records never have it.
     pub network: Option<bool>,
     /// Number of connection attempts, across all addresses and retries. For ping and DNS, it is the
-    /// number of requests sent to the address that determined the result.
+    /// number of lost requests, plus the one that was answered.
     pub tries: u32,
     /// How late the probe started, in microseconds. Delays below 100 ms are not recorded.
     pub late_us: u64,

@@ -7,6 +7,7 @@
 
 use std::cell::{Cell, RefCell};
 
+use super::datagram::ADDRESSES_MAX;
 use super::schedule::Demand;
 use crate::model::budget::{Class, Cost, Resource};
 use crate::model::{CheckKind, Target};
@@ -21,7 +22,10 @@ pub fn cost(target: &Target, demand: Demand, resolver: &Resolver) -> Cost {
     let io = match &target.kind {
         CheckKind::Heartbeat(_) | CheckKind::Cron(_) => return Cost::default(),
         CheckKind::Ping => Cost::PROCESS,
-        CheckKind::Dns(_) => Cost::DESCRIPTOR,
+        CheckKind::Dns(_) => {
+            let count = resolver.address_count(&target.address).unwrap_or(ADDRESSES_ASSUMED);
+            Cost::DESCRIPTOR.times(count.clamp(1, ADDRESSES_MAX))
+        }
         CheckKind::Tcp | CheckKind::Http(_) => {
             let buffers = if target.has_exchange() { Cost::EXCHANGE } else { Cost::default() };
             match resolver.address_count(&target.address).unwrap_or(ADDRESSES_ASSUMED) {

@@ -1,52 +1,18 @@
-//! The steps that ping and DNS checks share: choosing addresses, pacing retries and filling in the
-//! result.
+//! The steps that ping and DNS checks share: choosing addresses and filling in the result.
 //!
-//! Unlike TCP, these protocols don't retransmit, so each retry is a new request. A reply to an
-//! earlier request is still accepted until the target's timeout.
+//! Unlike TCP, these protocols don't retransmit, so each retry is a new [request](super::requests).
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
+use super::requests::{Finding, Outcome, Requests};
 use super::{ProbeRequest, start_sample};
 use crate::base::units::format_duration;
-use crate::model::{Failure, FailureKind, Mono, Sample, Target, micros};
+use crate::model::{Failure, FailureKind, Sample, Target, micros};
 use crate::net::dial::resolve_allowed;
 use crate::sys::clock;
 
-/// Maximum time to wait for a reply before sending the next request. This matches TCP's initial
-/// retransmission timeout (RFC 6298).
-const RESEND_AFTER_MAX: Duration = Duration::from_secs(1);
 /// The maximum number of a host's addresses that one probe tries.
-const ADDRESSES_MAX: usize = 4;
-
-/// The addresses to which one ping or DNS probe may send requests, and the maximum number of
-/// requests per address.
-#[derive(Clone, Copy)]
-pub(super) struct Attempts<'a> {
-    /// The allowed addresses, best first. There is at least one.
-    pub addrs: &'a [SocketAddr],
-    /// The maximum number of requests to send to each address. Never zero.
-    pub rounds: u32,
-    pub deadline: Mono,
-}
-
-/// The outcome of a probe's requests.
-pub(super) struct Finding {
-    /// The address whose reply or failure determined the probe's result.
-    pub addr: SocketAddr,
-    /// The number of requests to `addr`, up to and including the one that was answered.
-    pub tries: u32,
-    /// The round-trip time of the request that `addr` answered.
-    pub round_trip: Option<Duration>,
-    /// The failure, if any. Its text gives only the cause, without the operation or the address.
-    pub failure: Option<Failure>,
-}
-
-/// Returns the delay between consecutive requests, chosen so that `count` requests fit before
-/// `deadline`.
-pub(super) fn resend_interval(count: u32, deadline: Mono) -> Duration {
-    (deadline.since(clock::mono()) / count).min(RESEND_AFTER_MAX)
-}
+pub(super) const ADDRESSES_MAX: usize = 4;
 
 /// Returns the failure for a target that has not replied within its timeout.
 pub(super) fn timed_out(target: &Target) -> Failure {
@@ -54,7 +20,7 @@ pub(super) fn timed_out(target: &Target) -> Failure {
     Failure { why: FailureKind::Timeout, text }
 }
 
-/// Resolves the target's host and calls `send` with its addresses. `error_prefix` returns the start
+/// Resolves the target's host and has `send` make the requests to its addresses. `error_prefix` returns the start
 /// of error messages, such as `ping printer`.
 ///
 /// If the name has meanwhile resolved to a different address, the result is discarded and the probe
@@ -62,7 +28,7 @@ pub(super) fn timed_out(target: &Target) -> Failure {
 pub(super) fn run(
     request: ProbeRequest<'_>,
     error_prefix: &dyn Fn() -> String,
-    send: &dyn Fn(Attempts<'_>) -> Result<Finding, String>,
+    send: &dyn Fn(Requests) -> Result<Finding, String>,
 ) -> Result<Sample, String> {
     let started = clock::mono();
     let sample = run_once(request, error_prefix, send)?;
@@ -89,7 +55,7 @@ pub(super) fn run(
 fn run_once(
     request: ProbeRequest<'_>,
     error_prefix: &dyn Fn() -> String,
-    send: &dyn Fn(Attempts<'_>) -> Result<Finding, String>,
+    send: &dyn Fn(Requests) -> Result<Finding, String>,
 ) -> Result<Sample, String> {
     let ProbeRequest { resolver, reach, target, retries, due, .. } = request;
     let mut sample = start_sample(target, due);
@@ -117,21 +83,24 @@ fn run_once(
     }
 
     resolved.allowed.truncate(ADDRESSES_MAX);
-    let attempts = Attempts { addrs: &resolved.allowed, rounds: retries + 1, deadline };
-    let finding = send(attempts).map_err(|cause| format!("{}: {cause}", error_prefix()))?;
-    sample.tries = finding.tries;
-    sample.phases.first_byte = finding.round_trip.map(micros);
-    sample.us = micros(finding.round_trip.unwrap_or(clock::mono().since(started)));
+    let best = resolved.allowed[0];
+    let usual = resolver.is_preferred(&target.address, best).then_some(best);
+    let requests = Requests::new(&resolved.allowed, usual, retries + 1, deadline, clock::mono());
+    let Finding { addr, tries, outcome: Outcome { round_trip, failure } } =
+        send(requests).map_err(|cause| format!("{}: {cause}", error_prefix()))?;
+    sample.tries = tries;
+    sample.phases.first_byte = round_trip.map(micros);
+    sample.us = micros(round_trip.unwrap_or(clock::mono().since(started)));
     if has_name {
-        sample.addr = Some(Box::new(finding.addr));
+        sample.addr = Some(Box::new(addr));
     }
-    match finding.failure {
+    match failure {
         Some(Failure { why, text: cause }) => {
-            let ip = if has_name { format!(" ({})", finding.addr.ip()) } else { String::new() };
+            let ip = if has_name { format!(" ({})", addr.ip()) } else { String::new() };
             sample.failure =
                 Some(Failure { why, text: format!("{}{ip}: {cause}", error_prefix()) });
         }
-        None => resolver.prefer_address(&target.address, finding.addr),
+        None => resolver.prefer_address(&target.address, addr),
     }
     Ok(sample)
 }

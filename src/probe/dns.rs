@@ -2,9 +2,10 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::time::Duration;
 
-use super::ProbeRequest;
-use super::datagram::{self, Attempts, Finding};
+use super::requests::{Finding, NO_IPV6_ADDRESS, Outcome, Requests};
+use super::{ProbeRequest, datagram};
 use crate::base::error::tidy_os_message;
 use crate::base::text::{escape, format_list};
 use crate::model::{DnsCheck, Failure, FailureKind, Mono, Sample, Target};
@@ -19,19 +20,32 @@ const LISTED_RECORDS_MAX: usize = 4;
 /// Some servers fail or ignore queries about other zones than their own.
 const UNNAMED_HINT: &str = "; to ask for a name, write dns://SERVER/NAME";
 
-/// A query that has been sent over UDP.
+/// How long to wait for one of a server's addresses before turning to the next.
+const TURN: Duration = Duration::from_millis(1);
+
+/// One of the server's addresses, with the queries that have been sent to it over UDP.
+struct Endpoint {
+    addr: SocketAddr,
+    client: UdpClient,
+    queries: Vec<SentQuery>,
+}
+
+/// A query that awaits its reply.
 struct SentQuery {
+    /// Its index among the [`Requests`].
+    index: usize,
     query: Query,
     at: Mono,
 }
 
-/// A complete reply to one of the queries of a probe.
-struct Response {
-    /// The index of the query that this reply answers. Queries are numbered in the order they were
-    /// sent.
-    index: usize,
-    reply: Reply,
-    message: Vec<u8>,
+/// The state of one probe.
+struct Exchange<'p> {
+    target: &'p Target,
+    check: &'p DnsCheck,
+    requests: Requests,
+    endpoints: Vec<Endpoint>,
+    /// The queries have consecutive IDs, so that a reply identifies the one that it answers.
+    first_id: u16,
 }
 
 #[inline(never)]
@@ -39,104 +53,104 @@ pub(super) fn run(request: ProbeRequest<'_>, check: &DnsCheck) -> Result<Sample,
     let target = request.target;
     let error_prefix =
         || format!("query {} {} at {}", check.name, check.record_type, target.address);
-    datagram::run(request, &error_prefix, &|attempts| ask_addresses(target, check, attempts))
-}
-
-/// Queries the server's addresses in turn until one replies. Each address gets an equal share of
-/// the time.
-fn ask_addresses(
-    target: &Target,
-    check: &DnsCheck,
-    attempts: Attempts<'_>,
-) -> Result<Finding, String> {
-    let mut remaining = attempts.addrs;
-    loop {
-        let now = clock::mono();
-        let deadline = now.after(attempts.deadline.since(now) / remaining.len() as u32);
-        let mut finding = ask_address(target, check, remaining[0], attempts.rounds, deadline)?;
-        remaining = &remaining[1..];
-        if finding.round_trip.is_some() || remaining.is_empty() {
-            if let Some(failure) = finding.failure.as_mut().filter(|_| !check.is_named) {
-                failure.text += UNNAMED_HINT;
-            }
-            return Ok(finding);
+    datagram::run(request, &error_prefix, &|requests| {
+        let first_id = clock::random() as u16;
+        let mut finding =
+            Exchange { target, check, requests, endpoints: Vec::new(), first_id }.run()?;
+        if let Some(failure) = finding.outcome.failure.as_mut().filter(|_| !check.is_named) {
+            failure.text += UNNAMED_HINT;
         }
-    }
-}
-
-/// Queries one address up to `rounds` times over UDP, and evaluates its reply. If the reply is
-/// truncated, the query is repeated over TCP. Fails if this host has run out of sockets.
-fn ask_address(
-    target: &Target,
-    check: &DnsCheck,
-    addr: SocketAddr,
-    rounds: u32,
-    deadline: Mono,
-) -> Result<Finding, String> {
-    let mut sent = Vec::new();
-    let response = match ask_over_udp(check, addr, rounds, deadline, &mut sent) {
-        Ok(response) => response,
-        Err(error) => {
-            let failure = Some(udp_failure(target, addr, &error)?);
-            let tries = sent.len().max(1) as u32;
-            return Ok(Finding { addr, tries, round_trip: None, failure });
-        }
-    };
-
-    let SentQuery { query, at } = &sent[response.index];
-    let problem = if response.reply.is_truncated && check.is_named {
-        match transport::ask_over_tcp(addr, query, deadline) {
-            Ok((reply, message)) => find_problem(check, query, reply, &message),
-            Err(error) if is_exhaustion(&error) => return Err(tidy_os_message(&error)),
-            Err(error) => Some(format!(
-                "the reply was truncated, and TCP failed: {}",
-                tidy_os_message(&error)
-            )),
-        }
-    } else {
-        find_problem(check, query, response.reply, &response.message)
-    };
-    let round_trip = clock::mono().since(*at);
-    Ok(Finding {
-        addr,
-        tries: response.index as u32 + 1,
-        round_trip: Some(round_trip),
-        failure: problem.map(|text| Failure { why: FailureKind::Mismatch, text }),
+        Ok(finding)
     })
 }
 
-/// Sends the query up to `rounds` times, recording each attempt in `sent`. Returns the first reply
-/// to any query in `sent`.
-fn ask_over_udp(
-    check: &DnsCheck,
-    addr: SocketAddr,
-    rounds: u32,
-    deadline: Mono,
-    sent: &mut Vec<SentQuery>,
-) -> io::Result<Response> {
-    let client = UdpClient::connect(addr)?;
-    let interval = datagram::resend_interval(rounds, deadline);
-    // Give each query its own ID. A reply then identifies the query that it answers, and so shows
-    // how many earlier ones went unanswered.
-    let first_id = clock::random() as u16;
-    for round in 1..=rounds {
-        let id = first_id.wrapping_add(round as u16);
-        let query = Query::new(id, &check.name, check.record_type);
-        let query = query.ok_or(io::ErrorKind::InvalidInput)?;
-        let at = clock::mono();
-        client.send(&query)?;
-        sent.push(SentQuery { query, at });
-
-        let until = if round == rounds { deadline } else { at.after(interval).min(deadline) };
-        while let Some(message) = client.receive(until)? {
-            for (index, candidate) in sent.iter().enumerate() {
-                if let Some(reply) = candidate.query.parse_reply(&message) {
-                    return Ok(Response { index, reply, message });
+impl Exchange<'_> {
+    /// Sends queries until the result is known. Fails if this host has run out of sockets.
+    fn run(mut self) -> Result<Finding, String> {
+        let mut turn = 0;
+        loop {
+            let now = clock::mono();
+            if now >= self.requests.deadline {
+                self.requests.time_out(&datagram::timed_out(self.target));
+            }
+            if let Some(finding) = self.requests.finding(now) {
+                return Ok(finding);
+            }
+            if let Some((index, addr)) = self.requests.take_due(now) {
+                if let Err(error) = self.send(index, addr) {
+                    self.give_up(addr, &error)?;
                 }
+            } else if !self.endpoints.is_empty() {
+                turn = (turn + 1) % self.endpoints.len();
+                self.receive(turn)?;
             }
         }
     }
-    Err(io::ErrorKind::TimedOut.into())
+
+    fn send(&mut self, index: usize, addr: SocketAddr) -> io::Result<()> {
+        let id = self.first_id.wrapping_add(index as u16);
+        let query = Query::new(id, &self.check.name, self.check.record_type);
+        let query = query.ok_or(io::ErrorKind::InvalidInput)?;
+        let endpoint = match self.endpoints.iter_mut().find(|endpoint| endpoint.addr == addr) {
+            Some(endpoint) => endpoint,
+            None => {
+                let client = UdpClient::connect(addr)?;
+                self.endpoints.push_mut(Endpoint { addr, client, queries: Vec::new() })
+            }
+        };
+        let at = clock::mono();
+        endpoint.client.send(&query)?;
+        endpoint.queries.push(SentQuery { index, query, at });
+        Ok(())
+    }
+
+    /// Waits for a reply from the endpoint whose `turn` it is, and records it.
+    fn receive(&mut self, turn: usize) -> Result<(), String> {
+        let mut until = self.requests.wakes_at();
+        // The standard library can't wait for several sockets at once.
+        if self.endpoints.len() > 1 {
+            until = until.min(clock::mono().after(TURN));
+        }
+        let Endpoint { addr, ref client, ref mut queries } = self.endpoints[turn];
+        let message = match client.receive(until) {
+            Ok(Some(message)) => message,
+            Ok(None) => return Ok(()),
+            Err(error) => return self.give_up(addr, &error),
+        };
+        let mut replies = queries.iter().map(|sent| sent.query.parse_reply(&message)).enumerate();
+        let Some((position, Some(reply))) = replies.find(|(_, reply)| reply.is_some()) else {
+            return Ok(());
+        };
+
+        let SentQuery { index, query, at } = queries.remove(position);
+        let problem = if reply.is_truncated && self.check.is_named {
+            self.repeat_over_tcp(addr, &query)?
+        } else {
+            find_problem(self.check, &query, reply, &message)
+        };
+        let now = clock::mono();
+        let failure = problem.map(|text| Failure { why: FailureKind::Mismatch, text });
+        self.requests.record(index, Outcome { round_trip: Some(now.since(at)), failure }, now);
+        Ok(())
+    }
+
+    /// Repeats a `query` whose reply was truncated, and returns what is wrong with the whole reply.
+    fn repeat_over_tcp(&self, addr: SocketAddr, query: &Query) -> Result<Option<String>, String> {
+        match transport::ask_over_tcp(addr, query, self.requests.deadline) {
+            Ok((reply, message)) => Ok(find_problem(self.check, query, reply, &message)),
+            Err(error) if is_exhaustion(&error) => Err(tidy_os_message(&error)),
+            Err(error) => Ok(Some(format!(
+                "the reply was truncated, and TCP failed: {}",
+                tidy_os_message(&error)
+            ))),
+        }
+    }
+
+    fn give_up(&mut self, addr: SocketAddr, error: &io::Error) -> Result<(), String> {
+        self.endpoints.retain(|endpoint| endpoint.addr != addr);
+        self.requests.give_up(addr, &udp_failure(self.target, addr, error)?, clock::mono());
+        Ok(())
+    }
 }
 
 /// Converts an I/O error from a UDP query into a probe failure. Returns `Err` instead if this host
@@ -145,8 +159,7 @@ fn udp_failure(target: &Target, addr: SocketAddr, error: &io::Error) -> Result<F
     // For IPv6, `AddrNotAvailable` means that this host has no source address, so report the target
     // as unreachable.
     if addr.is_ipv6() && error.kind() == io::ErrorKind::AddrNotAvailable {
-        let text = "this host has no IPv6 address to send from".to_string();
-        return Ok(Failure { why: FailureKind::Unreachable, text });
+        return Ok(Failure { why: FailureKind::Unreachable, text: NO_IPV6_ADDRESS.to_string() });
     }
     if is_exhaustion(error) {
         return Err(tidy_os_message(error));

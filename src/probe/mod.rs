@@ -10,6 +10,7 @@ pub(crate) mod heartbeat;
 pub(crate) mod hop;
 pub(crate) mod http;
 mod ping;
+mod requests;
 pub(crate) mod schedule;
 pub mod tcp;
 

@@ -147,7 +147,7 @@ pub struct CachedName {
     /// Whether the name itself is to blame for those lookups.
     is_broken: bool,
     /// The addresses that have accepted connections, most recent first.
-    preferred: Vec<SocketAddr>,
+    pub preferred: Vec<SocketAddr>,
 }
 
 impl CachedName {

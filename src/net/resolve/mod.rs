@@ -239,6 +239,12 @@ impl Resolver {
         self.update(address, |entry| entry.prefer(addr));
     }
 
+    /// Returns whether `addr` has been [preferred](Self::prefer_address) for the name in `address`.
+    pub(crate) fn is_preferred(&self, address: &HostPort, addr: SocketAddr) -> bool {
+        let Some(host) = dns_name(address) else { return false };
+        lock(&self.0.state).names.get(host).is_some_and(|entry| entry.preferred.contains(&addr))
+    }
+
     /// Records that the server at `addr` did not work, so that it is tried last from now on.
     pub(crate) fn avoid_address(&self, address: &HostPort, addr: SocketAddr) {
         self.update(address, |entry| {
