@@ -60,7 +60,7 @@ groups:
         expr: tcpmon:alerting{alertname="TcpmonTargetSlow"}
         for: 30s
         annotations:
-          summary: "{{ $labels.target }} answers slowly"
+          summary: "{{ $labels.target }} answers slowly, or loses packets"
       - alert: TcpmonTargetUnmeasured
         expr: tcpmon:alerting{alertname="TcpmonTargetUnmeasured"}
         for: 30s

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::{Catalogue, Fleet, FleetTarget, Settings};
 use crate::config::script::TlsMode;
 use crate::model::{
-    CERT_DAYS_DEFAULT, MonitoredTarget, RECOVERY_INTERVAL, Recheck, Rules, Target, Versioned, Wall,
-    Want,
+    CERT_DAYS_DEFAULT, Datagram, MonitoredTarget, RECOVERY_INTERVAL, Recheck, Rules, Target,
+    Versioned, Wall, Want,
 };
 
 /// Lower bound on the result of [`Fleet::lookback`].
@@ -16,9 +16,13 @@ use crate::model::{
 /// An open alert stays open.
 const LOOKBACK_MIN: Duration = Duration::from_hours(1);
 
+/// The `loss` of ping and DNS targets. Other checks have no default, because a server whose accept queue is
+/// full looks as if it lost packets.
+const LOSS_DEFAULT: u32 = 10;
+
 /// Builds the rules for evaluating a target from its `settings`, using the built-in default for
 /// each setting that is unset.
-pub(super) fn rules(settings: Settings, want: Want) -> Rules {
+pub(super) fn rules(settings: Settings, want: Want, datagram: Option<Datagram>) -> Rules {
     let defaults = Rules::default();
     Rules {
         // Disable the `slow` threshold for a port that is expected to be closed, because its
@@ -27,7 +31,8 @@ pub(super) fn rules(settings: Settings, want: Want) -> Rules {
             Want::Open => settings.slow.or(defaults.slow),
             Want::Refused | Want::Closed => None,
         },
-        loss: settings.loss,
+        loss: settings.loss.or(datagram.map(|_| LOSS_DEFAULT)).filter(|percent| *percent > 0),
+        ignores_loss: settings.loss == Some(0),
         down_after: settings.down_after.unwrap_or(defaults.down_after),
         up_after: settings.up_after.unwrap_or(defaults.up_after),
         down_when: settings.down_when.unwrap_or(defaults.down_when),
@@ -48,7 +53,7 @@ fn as_settings(probe: &Target, rules: Rules) -> Settings {
         retries: Some(probe.retries),
         retry_interval: Some(if has_rechecks { probe.recheck.after } else { probe.interval }),
         slow: rules.slow,
-        loss: rules.loss,
+        loss: if rules.ignores_loss { Some(0) } else { rules.loss },
         down_after: Some(rules.down_after),
         up_after: Some(rules.up_after),
         down_when: Some(rules.down_when),
@@ -60,7 +65,7 @@ fn as_settings(probe: &Target, rules: Rules) -> Settings {
 impl Fleet {
     /// Returns the rules that currently apply to `target`.
     pub(crate) fn rules_of(&self, target: &FleetTarget) -> Rules {
-        rules(self.settings_of(target), target.want)
+        rules(self.settings_of(target), target.want, target.kind.datagram())
     }
 
     /// Returns the `urgent` of targets and agents that don't set their own, including heartbeats.
@@ -83,7 +88,7 @@ impl Fleet {
                 shown.exchange.tls = Some(TlsMode::Implicit);
             }
             // `slow` is shown as it is configured, even for a closed port that ignores it.
-            let rules = rules(self.settings_of(target), Want::Open);
+            let rules = rules(self.settings_of(target), Want::Open, target.kind.datagram());
             shown.settings = as_settings(&self.resolved(target), rules);
             if let Some(chosen) = self.settings_of(target).retry_interval {
                 // Hide the millisecond that `recheck_of` may have added.

@@ -5,6 +5,15 @@ use std::sync::Arc;
 use super::heartbeat::{CheckInSettings, CronHeartbeat, Timing};
 use super::http::HttpCheck;
 use super::{DnsCheck, Heartbeat};
+use crate::base::keyword::words;
+
+words! {
+    /// A kind of check whose requests aren't retransmitted, so that each lost one can be counted.
+    pub enum Datagram {
+        Ping = "ping",
+        Dns = "dns",
+    }
+}
 
 /// What a probe of a target does.
 ///
@@ -58,6 +67,14 @@ impl CheckKind {
         match self {
             Self::Tcp | Self::Http(_) => true,
             Self::Ping | Self::Dns(_) | Self::Heartbeat(_) | Self::Cron(_) => false,
+        }
+    }
+
+    pub(crate) fn datagram(&self) -> Option<Datagram> {
+        match self {
+            Self::Ping => Some(Datagram::Ping),
+            Self::Dns(_) => Some(Datagram::Dns),
+            Self::Tcp | Self::Http(_) | Self::Heartbeat(_) | Self::Cron(_) => None,
         }
     }
 

@@ -107,6 +107,8 @@ pub struct LineQuality {
     /// The longest round-trip time in microseconds, if the line itself was so slow that a handshake
     /// could be taken for a retransmission.
     pub slow_us: Option<u64>,
+    /// Whether the latest test has shown that a router limits the pings across the line.
+    pub limits_pings: bool,
 
     // Keepalives leave out the remaining fields, apart from `unanswered_ms`.
     /// The other symptoms at the end of the period. Managers before 0.7 would take them for loss if they
@@ -124,8 +126,8 @@ pub struct LineQuality {
 object_fields!(LineQuality: ms <= COUNT_MAX, sent <= COUNT_MAX, lost <= COUNT_MAX or 0,
     unconfirmed or false, latency, degraded, degraded_per_mille <= PER_MILLE,
     place or LossPlace::Line, recovering or false, private or false, slow_us <= US_MAX,
-    symptoms or BySymptom::default(), gateway, usual_us <= US_MAX, lookup_us <= US_MAX,
-    unanswered_ms <= COUNT_MAX);
+    limits_pings or false, symptoms or BySymptom::default(), gateway, usual_us <= US_MAX,
+    lookup_us <= US_MAX, unanswered_ms <= COUNT_MAX);
 
 /// The last known addresses of a site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

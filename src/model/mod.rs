@@ -40,7 +40,7 @@ pub(crate) mod wording;
 
 pub(crate) use address::TargetAddress;
 pub(crate) use certificate::{Certificate, Flaw, Tls, Trust};
-pub use check_kind::CheckKind;
+pub use check_kind::{CheckKind, Datagram};
 pub(crate) use dns_check::{DnsCheck, RecordType};
 pub(crate) use failure_detail::FailureDetail;
 pub(crate) use goal::{Goal, TargetGoal};

@@ -28,9 +28,11 @@ pub const CERT_DAYS_DEFAULT: u32 = 14;
 pub struct Rules {
     /// Response time above which a result is slow. `None` disables the check.
     pub slow: Option<Duration>,
-    /// The percentage of connections with packet loss at which the target counts as slow. `None`
+    /// The percentage of lost packets at which the target is lossy, which counts as slow. `None`
     /// disables the check.
     pub loss: Option<u32>,
+    /// Whether the user has disabled it with `loss=0`.
+    pub ignores_loss: bool,
     /// Number of consecutive failures after which the target is down.
     pub down_after: u32,
     /// Number of consecutive successes that end an outage. The same number of consecutive slow or
@@ -54,6 +56,7 @@ impl Default for Rules {
         Rules {
             slow: None,
             loss: None,
+            ignores_loss: false,
             down_after: 3,
             up_after: 2,
             down_when: DownWhen::default(),

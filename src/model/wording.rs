@@ -52,6 +52,8 @@ words! {
         /// The target fails while one of its dependencies, or its site's internet or LAN, is down.
         Unreachable = "unreachable",
         Slow = "slow",
+        /// The target responds, but loses too many packets.
+        Lossy = "lossy",
         /// The target responds now, but keeps going down.
         Unstable = "unstable",
         /// There is no result that is recent and conclusive.

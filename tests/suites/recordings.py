@@ -24,7 +24,7 @@ PAUSE_MAX = 2400
 # The bytes of an IPv4 ping and its reply, with their Ethernet headers.
 PING_BYTES = 116
 MONTH = 30 * 86400
-SITES = {"3": "three public targets", "0": "no public target"}
+SITES = {"3": "three public targets", "0": "no public target", "ping": "three ping targets"}
 
 
 @dataclass
@@ -46,6 +46,7 @@ class Score:
     messages: int = 0
     urgent: int = 0
     blamed_targets: int = 0
+    lossy_minutes: int = 0
     early_all_clears: int = 0
     long_cuts: int = 0
     late_cuts: int = 0
@@ -144,6 +145,8 @@ def print_and_score(rows: list[list[str]], replay: Replay, truth: list[tuple[str
                 noticed.append(int(number))
         elif kind == "urgent":
             urgent.add(number)
+        elif kind == "lossy":
+            score.lossy_minutes += 1
         elif kind == "clear":
             score.early_all_clears += any(verdict == "BAD" and start <= int(number) < end for verdict, start, end in truth)
         elif kind == "site":
@@ -179,11 +182,12 @@ def main() -> None:
     for site, name in SITES.items():
         score = scores[site]
         print(f"{name}: {score}, {score.urgent} of them urgent and {score.blamed_targets} about a target; "
+              f"a target was lossy for {score.lossy_minutes} minutes; "
               f"{score.early_all_clears} all-clears in bad periods; {score.late_cuts} of {score.long_cuts} long cuts were not urgent in time")
     print(f"pfSense's rule: {pfsense}")
     if any(score.false_alarms or len(score.delays) < 0.9 * score.bad for score in scores.values()):
         sys.exit("too few bad periods were found, or an incident began in a good one")
-    if any(score.blamed_targets or score.late_cuts for score in scores.values()):
+    if any(score.blamed_targets or score.lossy_minutes or score.late_cuts for score in scores.values()):
         sys.exit("a target was blamed for the line, or a long cut was not urgent in time")
     if any(score.early_all_clears for score in scores.values()):
         sys.exit("an all-clear was sent while the line was bad")

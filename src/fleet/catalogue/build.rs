@@ -14,7 +14,7 @@ use crate::base::sort::CompactSort;
 use crate::fleet::Settings;
 use crate::fleet::rules::rules;
 use crate::model::maintenance::Span;
-use crate::model::{DownWhen, NAME_LEN_MAX, Name, Rules, Until, Versioned, Wall, Want};
+use crate::model::{Datagram, DownWhen, NAME_LEN_MAX, Name, Rules, Until, Versioned, Wall, Want};
 
 impl Catalogue {
     /// Creates a catalogue by replaying `entries`, oldest first. Entries that are dated after `now`
@@ -312,21 +312,23 @@ pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
 struct OwnSettings {
     settings: Settings,
     is_heartbeat: bool,
+    datagram: Option<Datagram>,
     want: Want,
 }
 
 impl OwnSettings {
     fn of(version: &Version) -> OwnSettings {
-        let Traits { mut settings, is_heartbeat, want, is_trial, .. } = *version.state.traits;
+        let Traits { mut settings, is_heartbeat, datagram, want, is_trial, .. } =
+            *version.state.traits;
         if is_trial {
             settings.down_when = Some(DownWhen::Never);
         }
-        OwnSettings { settings, is_heartbeat, want }
+        OwnSettings { settings, is_heartbeat, datagram, want }
     }
 
     fn rules(self, defaults: Settings) -> Rules {
         let settings = if self.is_heartbeat { self.settings } else { self.settings.or(defaults) };
-        rules(settings, self.want)
+        rules(settings, self.want, self.datagram)
     }
 }
 

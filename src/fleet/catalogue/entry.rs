@@ -15,7 +15,7 @@ use crate::base::units::{Cidr, HostPort};
 use crate::fleet::Settings;
 use crate::model::key::first_64_bits;
 use crate::model::maintenance::{Maintenance, Span, Zone};
-use crate::model::{DownWhen, Goal, Name, TargetGoal, Wall, Want, micros};
+use crate::model::{Datagram, DownWhen, Goal, Name, TargetGoal, Wall, Want, micros};
 
 /// The permanent identifier of a target. Users never see it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -144,6 +144,9 @@ pub(super) struct Traits {
     pub settings: Settings,
     /// Whether the target is a heartbeat. The fleet's defaults don't apply to heartbeats.
     pub is_heartbeat: bool,
+    /// Such checks have a default for `loss`. Releases up to 0.13.0 didn't record this, so that default
+    /// doesn't apply to their time.
+    pub datagram: Option<Datagram>,
     pub want: Want,
 
     /// A checksum of the check's settings, which distinguishes different checks of the same
@@ -277,7 +280,7 @@ tagged_fields!(Change by "entry":
 object_fields!(TargetState: name, address, traits as inline);
 object_fields!(Traits: group, agents, was, settings as inline, is_heartbeat as "heartbeat" or false,
     is_derived as "derived" or false, is_trial as "trial" or false, is_paused as "paused" or false,
-    goal, title, want or Want::default(), check or 0, depends_on or Vec::new(),
+    datagram, goal, title, want or Want::default(), check or 0, depends_on or Vec::new(),
     tags or Vec::<Name>::new());
 object_fields!(Membership: anchors, main_line or Vec::new(), is_implied as "implied" or false);
 

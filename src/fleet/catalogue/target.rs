@@ -7,7 +7,7 @@ use super::entry::{TargetId, TargetState};
 use crate::base::units::HostPort;
 use crate::model::maintenance::{Span, TargetAndGroup};
 use crate::model::stats::Spans;
-use crate::model::{Name, Rules, Versioned, Wall, Want};
+use crate::model::{Datagram, Name, Rules, Versioned, Wall, Want};
 
 /// A target's configuration, from the edit that introduced it until the next edit that changed it.
 #[derive(Debug, Clone)]
@@ -162,6 +162,10 @@ impl CatalogueTarget {
     /// Returns whether the target's check at the time `at` depended on the agent's network.
     pub fn used_network_at(&self, at: Wall) -> bool {
         !self.version_at(at).state.traits.is_heartbeat
+    }
+
+    pub fn was_pinged_at(&self, at: Wall) -> bool {
+        self.version_at(at).state.traits.datagram == Some(Datagram::Ping)
     }
 
     /// Splits the versions into those that had begun by the time `at`, and the later ones.

@@ -73,6 +73,22 @@ fn parse_main(main: &[u8]) -> (Catalogue, usize) {
 }
 
 #[test]
+fn the_default_for_loss_applies_to_pings_and_queries_from_the_upgrade_on() {
+    let text = r#"{"targets":["ping ping://h","dns dns://h/a.example","tcp h:7",
+        {"name":"off","address":"ping://i","loss":0}]}"#;
+    let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+    let stored = Arc::<Catalogue>::default().updated(&fleet, Wall(1000)).to_text();
+    let stored = stored.replace(r#","datagram":"ping""#, "").replace(r#","datagram":"dns""#, "");
+    let upgraded = load(&stored, NOW).updated(&fleet, NOW);
+    for (target, expected) in [("ping", Some(10)), ("dns", Some(10)), ("tcp", None), ("off", None)]
+    {
+        let rules = &upgraded.listed(&name(target)).unwrap().rules;
+        assert_eq!((rules.at(Wall(2000)).loss, rules.now.loss), (None, expected), "{target}");
+        assert_eq!(rules.now.ignores_loss, target == "off");
+    }
+}
+
+#[test]
 fn targets_with_the_same_traits_keep_their_own_fields_when_loaded() {
     let line = |at: u64, id: u64, address: &str, traits: &str| {
         format!(

@@ -415,6 +415,7 @@ pub(super) fn traits_of(target: &FleetTarget, id_of: impl Fn(&Name) -> Option<Ta
         is_trial: assignment.is_some_and(|assignment| assignment.is_trial),
         settings: rule_settings(target.effective_settings(Settings::default())),
         is_heartbeat: target.kind.is_heartbeat(),
+        datagram: target.kind.datagram(),
         want: target.want,
         check: check_of(target),
         depends_on: target.depends_on.iter().filter_map(id_of).collect(),

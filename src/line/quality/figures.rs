@@ -73,6 +73,7 @@ pub(super) fn loss(
         degraded_per_mille: heavy.map(|it| it.sighting.amount / 1000).filter(|amount| *amount > 0),
         place: heavy.map_or_default(|it| it.condition.place),
         recovering: watch.is_recovering(now),
+        limits_pings: watch.budget.is_limited == Some(true) && watch.budget.regular_rate > 0.99,
         ..LineQuality::default()
     }
 }

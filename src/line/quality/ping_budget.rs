@@ -47,7 +47,7 @@ pub struct PingBudget {
     overdrawn_at: Mono,
 
     /// Whether the bursts have shown a limit, or `None` before the first, and when the latest ended.
-    is_limited: Option<bool>,
+    pub is_limited: Option<bool>,
     tested_at: Mono,
     /// When a limit last dropped pings, because of a burst or a lifted budget.
     dropping: Range<Mono>,

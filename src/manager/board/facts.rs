@@ -82,6 +82,7 @@ impl Board {
         let state = timeline.state();
         let live = &self.targets[target];
         let mut facts = live.facts(timeline, now);
+        facts.loss = self.targets.loss_warning(&self.rows, target, audience, now);
         // The outage is not over for a site that is still cut off, until that has an alert of its own.
         let sites = &live.partial_outage.sites;
         if let Some(hold) =

@@ -46,7 +46,8 @@ impl Board {
         // Nothing was announced about this failure, so the target's condition dates from before it.
         facts.recovered_at = facts.recovered_at.map(|at| at.max(unreachable.until));
         let is_earlier = |is: &TimedCondition| {
-            is.since < unreachable.from && matches!(is.condition, Condition::Fine | Condition::Slow)
+            is.since < unreachable.from
+                && matches!(is.condition, Condition::Fine | Condition::Slow | Condition::Lossy)
         };
         if let Some(is) = facts.condition.filter(is_earlier) {
             let alerts = causes.iter().map(|cause| &self.targets[*cause].steadiness);

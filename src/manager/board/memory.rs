@@ -4,6 +4,8 @@ use super::Board;
 use super::rows::{RowState, TrustHistory};
 use crate::base::json::object_fields;
 use crate::fleet::TargetId;
+use crate::manager::evaluate::layout::{AgentNo, RowNo};
+use crate::manager::evaluate::lossy::Suspicion;
 use crate::manager::evaluate::suppression::Suppression;
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
@@ -32,9 +34,12 @@ pub struct RowMemory {
     /// The latest lasting period in which a dependant responded before a failure. It may show that the dependant
     /// doesn't need a dependency that was already down.
     pub responded: Option<Span>,
+    /// The evidence of loss, which may be older than the replayed history.
+    pub suspicion: Option<Suspicion>,
 }
 
-object_fields!(RowMemory: id, reached_at, trust or TrustHistory::default(), former_causes or Vec::new(), responded);
+object_fields!(RowMemory: id, reached_at, trust or TrustHistory::default(), former_causes or Vec::new(), responded,
+    suspicion);
 
 impl Board {
     /// Returns what [`Board::restore_rows`] needs to restore the rows of `agent` after a restart.
@@ -49,6 +54,7 @@ impl Board {
                 self.rows.views_of(target).any(|view| !view.own_address.periods().is_empty());
             let mut memory = RowMemory {
                 reached_at: row.reached_at.filter(|_| is_needed),
+                suspicion: row.timeline.loss().suspicion.as_deref().copied(),
                 ..RowMemory::default()
             };
             if row.timeline.has_failed() {
@@ -73,6 +79,20 @@ impl Board {
         SavedRows { states, memories, pending_edit }
     }
 
+    /// Restores the part of what was `saved` on which the replay of the history of `agent` builds.
+    pub fn restore_suspicions(&mut self, agent: &Name, saved: &SavedRows, now: Wall) {
+        let Some(agent) = self.agents.find(agent) else { return };
+        for memory in &saved.memories {
+            if let (Some(row), Some(it)) = (self.remembered_row(agent, memory), memory.suspicion) {
+                self.rows.update(row, |row| row.timeline.restore_suspicion(it, now));
+            }
+        }
+    }
+
+    fn remembered_row(&self, agent: AgentNo, memory: &RowMemory) -> Option<RowNo> {
+        self.rows.layout().row(agent, &self.catalogue.by_id(memory.id)?.label)
+    }
+
     /// Adds what was `saved` at `saved_at` to what the replay of the history of `agent` has shown.
     pub fn restore_rows(&mut self, agent: &Name, saved: &SavedRows, saved_at: Wall) {
         let Some(agent) = self.agents.find(agent) else { return };
@@ -83,10 +103,7 @@ impl Board {
             }
         }
         for memory in &saved.memories {
-            let target = self.catalogue.by_id(memory.id);
-            let Some(row) = target.and_then(|it| self.rows.layout().row(agent, &it.label)) else {
-                continue;
-            };
+            let Some(row) = self.remembered_row(agent, memory) else { continue };
             self.rows.update(row, |row| {
                 row.reached_at = memory.reached_at.or(row.reached_at);
                 row.trust.restore(memory.trust);

@@ -157,8 +157,9 @@ impl Board {
     /// maintenance windows that are excluded from uptime.
     pub fn without_gaps(&self, mut change: Change) -> Change {
         let Subject::Target(target) = &change.subject else { return self.with_site_outage(change) };
-        let has_ended = matches!(change.was.condition, Condition::Down | Condition::Slow)
-            && change.is.condition != change.was.condition;
+        let has_ended =
+            matches!(change.was.condition, Condition::Down | Condition::Slow | Condition::Lossy)
+                && change.is.condition != change.was.condition;
         if has_ended {
             change.uncounted_ms = self.uncounted_ms(target, change.previous_span());
         }

@@ -45,6 +45,7 @@ impl Board {
             let name = &stored.name;
             lock().set_replay_start(name, stored.replay_from);
             lock().restore_pending_edits(stored);
+            lock().restore_suspicions(name, &stored.rows, now);
             let replayed = read_history(stored, &mut |epoch, record, manager_time| {
                 lock().replay_record(name, epoch, record, manager_time, now);
             });

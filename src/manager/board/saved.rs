@@ -7,6 +7,7 @@ use super::stops::Stops;
 use crate::base::json::object_fields;
 use crate::manager::evaluate::site::Episodes;
 use crate::manager::gate::damper::Damper;
+use crate::manager::gate::loss::LossAlert;
 use crate::manager::gate::unsteady::Steadiness;
 use crate::model::alert::Condition;
 use crate::model::maintenance::Span;
@@ -46,6 +47,8 @@ pub struct SavedAnnouncements {
     /// The same for lost targets, as `(target, (agent, state))`. An entry also shows that the site
     /// used to reach the target, which the replayed history may be too short for.
     pub loss_repeats: Vec<(Name, (Name, Steadiness))>,
+    /// The alert about each target that has been lossy.
+    pub loss_alerts: Vec<(Name, LossAlert)>,
 }
 
 /// An announced period in which a site couldn't reach a target that others could.
@@ -118,7 +121,8 @@ times!(FinishedOutage: from, until; no, is_reported);
 
 object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps, sites,
     stops, site_losses or Vec::new(), finished_losses or Vec::new(),
-    target_repeats or Vec::new(), loss_repeats or Vec::new(), shared_outages or Vec::new());
+    target_repeats or Vec::new(), loss_repeats or Vec::new(), shared_outages or Vec::new(),
+    loss_alerts or Vec::new());
 object_fields!(SavedSite: agent, evaluated, reviewed_until, flapping_since, vanished_at, degraded_since,
     steadiness or Steadiness::default(), vanished_alone_at,
     mild or Damper::default(), episodes or Episodes::default(), backup_since, outages or Vec::new(),

@@ -202,6 +202,7 @@ fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet, board: &Board) ->
         Rule::Partial => "only some agents fail, which has to last",
         Rule::Damping => "the trouble keeps returning, so the all-clear waits",
         Rule::Lull => "the all-clear waits until the trouble has stayed away",
+        Rule::LossPause => "another target's loss was just reported, so further ones are combined",
         Rule::OutageAfter => "the outage is shorter than outage_after",
         Rule::Unsteady => "it keeps failing, so only a longer outage is sent",
         Rule::OwnLine => "the manager's own line may be the cause",

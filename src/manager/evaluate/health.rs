@@ -3,13 +3,13 @@
 //! The state changes only when enough consecutive results contradict it. It takes `down_after`
 //! failures to go down, and `up_after` results to recover or to switch between up and slow. If
 //! there is no state yet, one success is enough. The count of consecutive results restarts whenever
-//! an outage begins or ends.
+//! an outage begins or ends. A target that is [lossy](super::lossy) counts as slow.
 
 use std::collections::VecDeque;
 
-use super::packet_loss::Loss;
+use super::packet_loss::{Loss, Packets};
 use crate::base::keyword::words;
-use crate::model::{Measurement, RESULTS_MAX, Rules, Wall, micros};
+use crate::model::{RESULTS_MAX, Rules, Wall, micros};
 
 words! {
     /// The state of a target, overall or as one agent sees it. The variants are in display order.
@@ -71,7 +71,7 @@ pub struct Streak {
     pub answered_us: Option<u64>,
     /// The measurement from which packet loss is estimated, or `None` if these probes don't provide
     /// one.
-    pub packets: Option<Measurement>,
+    pub packets: Option<Packets>,
     /// The number of consecutive results in this streak. Always at least 1.
     pub count: u32,
     /// The start time of the first probe in this series of identical results.
@@ -90,33 +90,51 @@ pub struct Health {
     pub loss: Loss,
 }
 
-times!(Health: decided, recent; loss);
+times!(Health: decided, recent, loss);
 
 impl Health {
     /// Applies a series of identical probe results, and changes the target's state if the
     /// thresholds in `rules` are met.
     pub fn apply(&mut self, rules: &Rules, streak: Streak) {
-        if matches!(self.decided, Some((State::Down, _))) {
-            self.loss.discard_unanswered();
-        }
+        let was_lossy = self.loss.is_lossy();
         if let Some(packets) = streak.packets {
             self.loss.record(packets);
+            if streak.answered_us.is_some() {
+                self.loss.judge(rules.loss, streak.since);
+            }
         }
-        let is_lossy = rules.loss.is_some_and(|percent| self.loss.update_is_high(percent));
+        let is_lossy = self.loss.lossy_since().is_some_and(|since| since <= streak.since);
         let state = match State::from_latency(streak.answered_us, rules) {
             State::Up if is_lossy => State::Slow,
             state => state,
         };
 
         let lookback = rules.down_after.max(rules.up_after) as usize;
+        // A verdict on loss rests on many results already, so it needs no confirmation.
+        let is_confirmed = match (self.decided, state) {
+            (Some((State::Up, _)), State::Slow) => is_lossy,
+            (Some((State::Slow, _)), State::Up) => was_lossy,
+            _ => false,
+        };
         // Cap the count, because no rule considers more than `RESULTS_MAX` results.
-        let count = streak.count.min(RESULTS_MAX) as usize;
+        let count = if is_confirmed { lookback } else { streak.count.min(RESULTS_MAX) as usize };
         self.recent.extend(std::iter::repeat_n((state, streak.since), count));
         self.recent.drain(..self.recent.len().saturating_sub(lookback));
 
-        let Some((new_state, since)) = self.decision(rules) else {
-            return;
-        };
+        if let Some((new_state, since)) = self.decision(rules) {
+            self.change_to(new_state, since);
+        }
+        let is_unanswered = streak.packets.is_some() && self.loss.last_share().1 == 0;
+        if self.is_down() && is_unanswered {
+            self.loss.interrupt();
+        }
+    }
+
+    fn is_down(&self) -> bool {
+        matches!(self.decided, Some((State::Down, _)))
+    }
+
+    fn change_to(&mut self, new_state: State, since: Wall) {
         let previous = self.decided;
         let since = previous.map_or(since, |(_, began)| since.max(began));
         self.decided = Some((new_state, since));
@@ -155,6 +173,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::model::Measurement;
 
     fn at(second: u64) -> Wall {
         Wall(1_000_000_000 + second * 1000)
@@ -300,21 +319,25 @@ mod tests {
     }
 
     #[test]
-    fn lost_echoes_count_as_loss_unless_the_target_was_down() {
-        for (results, lost) in
-            [("++x++xx+", 3), ("++xxx++", 0), ("++xxxxx+x++", 0), ("+xxx++x+", 1)]
-        {
+    fn lost_echoes_count_as_loss_unless_they_border_on_an_outage() {
+        // `r` is answered at the second request.
+        for (results, lost) in [
+            ("++x++xx+", 3),
+            ("++xxx++", 0),
+            ("++xxxxx+x++", 0),
+            ("+xxx++x+", 1),
+            ("++xxxr+", 0),
+            ("++xxxrr", 1),
+            ("++xxr+", 3),
+        ] {
             let mut health = Health::default();
             for (second, letter) in (1..).zip(results.chars()) {
-                let packets = if letter == 'x' {
-                    Measurement::Unanswered(1)
-                } else {
-                    Measurement::Answered(0)
+                let (letter, measured) = match letter {
+                    'x' => ('x', Measurement::Unanswered(1)),
+                    _ => ('+', Measurement::Answered(u32::from(letter == 'r'))),
                 };
-                health.apply(
-                    &rules("3", 2),
-                    Streak { packets: Some(packets), ..run(letter, second) },
-                );
+                let packets = Some(measured.into());
+                health.apply(&rules("3", 2), Streak { packets, ..run(letter, second) });
             }
             assert_eq!(health.loss.share().0, lost, "{results}");
         }

@@ -24,6 +24,8 @@ pub mod downtime;
 pub mod fleet_timelines;
 pub mod health;
 pub mod layout;
+pub mod line_loss;
+pub mod lossy;
 pub mod lost_target;
 pub mod own_address;
 pub mod packet_loss;

@@ -6,126 +6,150 @@
 //!
 //! Ping and DNS probes report how many of their requests were lost. If a probe gets no reply at
 //! all, its requests count as lost only if the target replies again before it is declared down.
-//! This prevents an outage from also being reported as packet loss.
+//! Otherwise they belong to the outage, like all others up to the next reply.
 
-use std::net::IpAddr;
-
-use crate::base::units::Cidr;
-use crate::model::line::LineEvidence;
+use super::lossy::Suspicion;
 use crate::model::stats::Ratio;
-use crate::model::{INITIAL_RTO_US, Measurement};
+use crate::model::{INITIAL_RTO_US, Measurement, Rules, Wall};
 
 /// The number of recent connections or requests from which packet loss is estimated.
 const WINDOW_LEN: u32 = u128::BITS;
 /// The delay from which a handshake has lost a packet, in microseconds. It is only 80% of the
 /// retransmission timeout, because the second attempt may be faster than normal.
-const RETRANSMITTED_US: u64 = INITIAL_RTO_US * 4 / 5;
+pub(super) const RETRANSMITTED_US: u64 = INITIAL_RTO_US * 4 / 5;
 
-/// The delay that an agent's line currently adds to every handshake, as during a large upload.
-#[derive(Debug, Default)]
-pub struct LineDelay {
-    slow_us: Option<u64>,
-    lans: Vec<Cidr>,
+/// What a probe shows about packet loss.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Packets {
+    pub measured: Measurement,
+    /// Whether the agent's [line or LAN](super::line_loss) would explain any loss.
+    pub is_excused: bool,
 }
 
-impl LineDelay {
-    pub fn apply(&mut self, evidence: &LineEvidence) {
-        match evidence {
-            LineEvidence::Quality(quality) => self.slow_us = quality.slow_us,
-            LineEvidence::Lans(lans) => self.lans.clone_from(lans),
-            LineEvidence::Addresses(_) | LineEvidence::Trace(_) => {}
-        }
-    }
-
-    /// Returns a connection to the address `ip` as one without loss, if the line explains how long it took.
-    pub fn discount(&self, packets: Measurement, ip: impl Fn() -> Option<IpAddr>) -> Measurement {
-        let is_in_lan = || ip().is_some_and(|ip| self.lans.iter().any(|lan| lan.contains(ip)));
-        match (packets, self.slow_us) {
-            (Measurement::Connected(us), Some(slow_us))
-                if us < slow_us + RETRANSMITTED_US && !is_in_lan() =>
-            {
-                Measurement::Connected(us.min(INITIAL_RTO_US - 1))
-            }
-            _ => packets,
-        }
+impl From<Measurement> for Packets {
+    fn from(measured: Measurement) -> Packets {
+        Packets { measured, is_excused: false }
     }
 }
 
-/// Tracks which of the most recent connections or requests lost a packet.
-#[derive(Debug, Clone, Copy, Default)]
+/// Tracks which of the most recent connections or requests lost a packet, and whether those are too many.
+#[derive(Debug, Clone, Default)]
 pub struct Loss {
     /// One bit per connection or request, set if it lost a packet. The least significant bit
     /// represents the most recent one.
-    retransmitted: u128,
+    lost: u128,
     count: u32,
-    /// How many of those followed the last excused probe. Only they are held against the target.
+    /// How many of those followed the last excused probe.
     unexcused_count: u32,
-    /// The normal connect time, estimated from the fastest connections. Some hosts always take more
-    /// than a second, so a slow connection alone doesn't prove that a packet was lost.
-    baseline_us: u64,
-    is_high: bool,
+    /// The number of connections or requests that the latest probe added.
+    last_count: u32,
     /// The number of unanswered attempts since the last reply. They are not counted as packet loss
     /// yet, because they may turn out to be part of an outage.
     unanswered: u32,
-    /// The number of connections or requests that the latest probe added to the sliding window in
-    /// `retransmitted`.
-    last_count: u32,
+    /// Whether there has been no reply since an outage of the target or the agent's network.
+    is_interrupted: bool,
+    /// The normal connect time, estimated from the fastest connections. Some hosts always take more
+    /// than a second, so a slow connection alone doesn't prove that a packet was lost.
+    baseline_us: Option<u64>,
+    /// This is boxed because most rows have none.
+    pub suspicion: Option<Box<Suspicion>>,
 }
+
+times!(Loss: suspicion; lost, count, unexcused_count, last_count, unanswered, is_interrupted, baseline_us);
 
 impl Loss {
     /// Records the packets of one probe.
-    pub fn record(&mut self, packets: Measurement) {
+    pub fn record(&mut self, packets: Packets) {
         self.last_count = 0;
-        match packets {
-            Measurement::Connected(us) => {
-                self.discard_unanswered();
-                self.record_connect(us);
+        match packets.measured {
+            Measurement::Unanswered(tries) => {
+                self.unanswered = self.unanswered.saturating_add(tries);
+                return;
             }
+            Measurement::Connected(us) => self.record_connect(us),
             Measurement::Answered(lost) => {
-                let lost = lost.saturating_add(std::mem::take(&mut self.unanswered));
-                for _ in 0..lost.min(WINDOW_LEN) {
-                    self.push(true);
+                if !self.is_interrupted {
+                    for _ in 0..lost.saturating_add(self.unanswered).min(WINDOW_LEN) {
+                        self.push(true);
+                    }
                 }
                 self.push(false);
             }
-            Measurement::Unanswered(tries) => {
-                self.unanswered = self.unanswered.saturating_add(tries)
-            }
+        }
+        self.unanswered = 0;
+        self.is_interrupted = false;
+        if packets.is_excused {
+            self.unexcused_count = 0;
         }
     }
 
-    /// Discards the unanswered attempts since the last reply, because they are part of an outage
-    /// rather than packet loss.
-    pub fn discard_unanswered(&mut self) {
-        self.unanswered = 0;
-    }
-
-    /// Returns the estimate after a probe that failed on the agent's side. The figure stays, but the
-    /// earlier losses can no longer make it high, because they were probably the line's too.
-    pub(super) fn excused(self) -> Loss {
-        Loss { retransmitted: self.retransmitted, count: self.count, ..Loss::default() }
-    }
-
-    /// Counts the losses among the latest `count` connections or requests.
-    fn lost_among_latest(&self, count: u32) -> u32 {
-        self.retransmitted.checked_shl(WINDOW_LEN - count).unwrap_or(0).count_ones()
-    }
-
-    fn push(&mut self, is_lost: bool) {
-        self.retransmitted = (self.retransmitted << 1) | u128::from(is_lost);
-        self.count = (self.count + 1).min(WINDOW_LEN);
-        self.unexcused_count = (self.unexcused_count + 1).min(WINDOW_LEN);
-        self.last_count = (self.last_count + 1).min(WINDOW_LEN);
+    /// Leaves out what is lost between the last reply and the next, because it is part of an outage.
+    pub fn interrupt(&mut self) {
+        self.is_interrupted = true;
     }
 
     /// Records a connection that took `us` microseconds to establish.
-    pub fn record_connect(&mut self, us: u64) {
-        let baseline_us = if self.unexcused_count == 0 { us } else { self.baseline_us };
+    fn record_connect(&mut self, us: u64) {
+        let baseline_us = self.baseline_us.unwrap_or(us);
         let is_retransmitted = us >= (baseline_us + RETRANSMITTED_US).max(INITIAL_RTO_US);
-        self.push(is_retransmitted);
+        self.push(is_retransmitted && !self.is_interrupted);
         // Let the baseline connect time fall immediately but rise only slowly. It must be able to
         // rise, because the route may get longer.
-        self.baseline_us = us.min(baseline_us + INITIAL_RTO_US / 64);
+        self.baseline_us = Some(us.min(baseline_us + INITIAL_RTO_US / 64));
+    }
+
+    fn push(&mut self, is_lost: bool) {
+        self.lost = (self.lost << 1) | u128::from(is_lost);
+        for count in [&mut self.count, &mut self.unexcused_count, &mut self.last_count] {
+            *count = (*count + 1).min(WINDOW_LEN);
+        }
+    }
+
+    /// Compares the probe that was just recorded, and started `at` that time, with a `limit` in percent.
+    ///
+    /// An excused probe ends any suspicion. It shows no recovery though, so a row that is lossy already is
+    /// judged as before.
+    pub fn judge(&mut self, limit: Option<u32>, at: Wall) {
+        // After a restart, the saved suspicion already includes the results that are replayed.
+        if self.suspicion.as_ref().is_some_and(|suspicion| at <= suspicion.weighed_at) {
+            return;
+        }
+        let was_lossy = self.is_lossy();
+        let Some(percent) = limit.filter(|_| was_lossy || self.unexcused_count > 0) else {
+            self.suspicion = None;
+            return;
+        };
+        let share = self.last_share();
+        if share.0 == 0 && self.suspicion.is_none() {
+            return;
+        }
+        let suspicion = self.suspicion.get_or_insert_default();
+        if !suspicion.weigh(share, percent, at) {
+            self.suspicion = None;
+        } else if !was_lossy && suspicion.lossy_since.is_some() {
+            // The good time before the loss began would make its figure too low.
+            self.count = suspicion.packets.min(self.count.into()) as u32;
+        }
+    }
+
+    pub fn lossy_since(&self) -> Option<Wall> {
+        self.suspicion.as_ref()?.lossy_since
+    }
+
+    pub fn is_lossy(&self) -> bool {
+        self.lossy_since().is_some()
+    }
+
+    /// Returns whether the row is lossy, or has been halfway there since it last was beyond suspicion.
+    pub fn is_raised(&self) -> bool {
+        self.suspicion.as_ref().is_some_and(|suspicion| suspicion.raised_at.is_some())
+    }
+
+    /// Returns the share of the latest `count` connections or requests that lost a packet.
+    pub fn share_of_latest(&self, count: u32) -> Ratio {
+        let count = count.min(self.count);
+        let lost = self.lost.checked_shl(WINDOW_LEN - count).unwrap_or(0).count_ones();
+        Ratio(lost.into(), count.into())
     }
 
     /// Returns the latest probe's packet loss, as the ratio of lost to total packets.
@@ -133,31 +157,35 @@ impl Loss {
         // Fast path: most probes send a single packet, so read its bit directly instead of counting
         // the set bits of a `u128`.
         if self.last_count == 1 {
-            return Ratio(self.retransmitted as u64 & 1, 1);
+            return Ratio(self.lost as u64 & 1, 1);
         }
-        Ratio(self.lost_among_latest(self.last_count).into(), self.last_count.into())
+        self.share_of_latest(self.last_count)
     }
 
     /// Returns the fraction of recent connections or requests that lost a packet.
     pub fn share(&self) -> Ratio {
-        Ratio(self.retransmitted.count_ones().into(), self.count.into())
+        self.share_of_latest(WINDOW_LEN)
     }
 
-    /// Re-evaluates whether packet loss is high, and returns the result.
-    ///
-    /// Loss becomes high when the number of recent connections with a retransmission reaches
-    /// `percent` percent of `WINDOW_LEN`, even if fewer connections than that have been made. To
-    /// avoid flapping, it stays high until that number falls below half of the threshold.
-    pub fn update_is_high(&mut self, percent: u32) -> bool {
-        let scale = if self.is_high { 200 } else { 100 };
-        self.is_high = self.lost_among_latest(self.unexcused_count) * scale >= percent * WINDOW_LEN;
-        self.is_high
+    /// Like [`Loss::share`], without the losses that the agent's line or LAN explains.
+    pub fn own_share(&self) -> Ratio {
+        if self.is_lossy() {
+            return self.share();
+        }
+        Ratio(self.share_of_latest(self.unexcused_count).0, self.count.into())
     }
 }
 
 /// Returns the highest of several loss ratios, or an empty ratio if there are none.
 pub fn highest_loss(shares: impl Iterator<Item = Ratio>) -> Ratio {
     shares.max_by_key(|share| share.hundredths()).unwrap_or_default()
+}
+
+/// Returns whether a past period in which a target was slow, and had this `loss`, was one in which it was lossy.
+/// Timelines don't tell the two apart.
+pub fn was_lossy(rules: &Rules, loss: Ratio) -> bool {
+    let Some(percent) = rules.loss else { return false };
+    rules.slow.is_none() || loss.hundredths() >= Some(u64::from(percent) * 100 / 2)
 }
 
 #[cfg(test)]
@@ -192,27 +220,6 @@ mod tests {
     }
 
     #[test]
-    fn a_handshake_that_is_as_slow_as_the_line_has_lost_nothing() {
-        use crate::model::line::LineQuality;
-        let mut delay = LineDelay::default();
-        delay.apply(&LineEvidence::Lans(vec!["192.168.1.0/24".parse().unwrap()]));
-        for (slow_us, ip, us, is_lost) in [
-            (Some(1_600_000), [192, 0, 2, 1], 1_700_000, false),
-            (Some(1_600_000), [192, 0, 2, 1], 2_600_000, true),
-            (Some(1_600_000), [192, 168, 1, 9], 1_001_000, true),
-            (None, [192, 0, 2, 1], 1_020_000, true),
-        ] {
-            delay.apply(&LineEvidence::Quality(
-                LineQuality { slow_us, ..Default::default() }.into(),
-            ));
-            let mut loss = Loss::default();
-            loss.record_connect(20_000);
-            loss.record(delay.discount(Measurement::Connected(us), || Some(ip.into())));
-            assert_eq!(loss.share().0 == 1, is_lost, "{slow_us:?} {ip:?} {us}");
-        }
-    }
-
-    #[test]
     fn lost_requests_count_once_another_is_answered() {
         use Measurement::{Answered, Connected, Unanswered};
         for (probes, share, last_share) in [
@@ -224,23 +231,50 @@ mod tests {
         ] {
             let mut loss = Loss::default();
             for packets in probes {
-                loss.record(*packets);
+                loss.record((*packets).into());
             }
             assert_eq!((loss.share(), loss.last_share()), (share, last_share), "{probes:?}");
         }
     }
 
-    #[test]
-    fn loss_is_high_until_it_is_half_as_high() {
+    /// Returns the letters `l` for lossy and `u` for up, after each series of probes with a limit of 10 %. These
+    /// lose a request (`x`), do so with an excuse (`e`), or lose nothing (`+`).
+    fn verdicts(interval_s: u64, series: &[(char, u64)]) -> String {
         let mut loss = Loss::default();
-        let connections = (0..500).map(|no| no < 200 && no % 5 == 0);
-        let high: Vec<bool> = connections
-            .map(|is_lost| {
-                loss.record_connect(if is_lost { 1_001_000 } else { 1_000 });
-                loss.update_is_high(10)
-            })
-            .collect();
-        let changes: Vec<usize> = (1..500).filter(|no| high[*no] != high[no - 1]).collect();
-        assert_eq!(changes, [65, 293]);
+        let mut at = Wall(0);
+        let mut verdicts = String::new();
+        for &(letter, count) in series {
+            for _ in 0..count {
+                at = Wall(at.0 + interval_s * 1_000);
+                let measured = Measurement::Answered(u32::from(letter != '+'));
+                loss.record(Packets { measured, is_excused: letter == 'e' });
+                loss.judge(Some(10), at);
+            }
+            verdicts.push(if loss.is_lossy() { 'l' } else { 'u' });
+        }
+        verdicts
+    }
+
+    #[test]
+    fn loss_must_last_and_be_the_targets_own() {
+        for (interval_s, series, expected) in [
+            (300, &[('x', 9), ('x', 1), ('+', 90), ('+', 10)][..], "ullu"),
+            (10, &[('x', 16), ('x', 1)], "ul"),
+            (1, &[('x', 60), ('+', 120), ('x', 60)], "uuu"),
+            (300, &[('x', 9), ('e', 100), ('x', 9), ('x', 1)], "uuul"),
+            (300, &[('x', 10), ('e', 200), ('+', 100)], "llu"),
+        ] {
+            assert_eq!(verdicts(interval_s, series), expected, "{series:?}");
+        }
+    }
+
+    #[test]
+    fn the_figure_of_a_lossy_row_begins_with_its_loss() {
+        let mut loss = Loss::default();
+        for number in 1..=210 {
+            loss.record(Measurement::Answered(u32::from(number > 200)).into());
+            loss.judge(Some(10), Wall(number * 300_000));
+        }
+        assert_eq!((loss.is_lossy(), loss.share()), (true, Ratio(10, 20)));
     }
 }

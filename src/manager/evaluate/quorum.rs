@@ -11,12 +11,14 @@
 //! | `all` | at least one agent votes down, and none votes up or slow |
 //! | a number | that many agents vote down, or all of them if there are fewer |
 //!
-//! If the quorum is not reached, the target is up as long as any agent gets a response. It is slow
-//! if most of the agents that get a response vote slow. If no agent gets a response, the target is
+//! If the quorum is not reached, the target is up as long as any agent gets a response. The same rule
+//! then decides among those agents whether it is slow. If no agent gets a response, the target is
 //! never reported as up. By default, an agent may also have to abstain at its own address (`own_address`).
 
 use super::health::State;
+use crate::base::sort::CompactSort;
 use crate::model::DownWhen;
+use crate::model::stats::Ratio;
 
 /// Returns a target's overall state. `states` holds the target's state according to each of its
 /// agents.
@@ -42,7 +44,7 @@ pub fn target_state(rule: DownWhen, states: impl Iterator<Item = State>) -> Stat
 
     if has_quorum {
         State::Down
-    } else if slow > up {
+    } else if slow >= needed_votes(rule, responding) {
         State::Slow
     } else if up > 0 {
         State::Up
@@ -56,6 +58,26 @@ pub fn target_state(rule: DownWhen, states: impl Iterator<Item = State>) -> Stat
     } else {
         State::Unknown
     }
+}
+
+/// Returns how many of the `responding` agents must see a target exceed a limit, which is at least one.
+fn needed_votes(rule: DownWhen, responding: u32) -> u32 {
+    let needed = match rule {
+        DownWhen::All => responding,
+        DownWhen::Majority | DownWhen::Never => responding / 2 + 1,
+        DownWhen::Any => 1,
+        DownWhen::AtLeast(quorum) => quorum.min(responding),
+    };
+    needed.max(1)
+}
+
+/// Returns the highest loss that enough of a target's agents see, given the `shares` of each. An agent without
+/// packets abstains.
+pub fn agreed_loss(rule: DownWhen, shares: impl Iterator<Item = Ratio>) -> Ratio {
+    let mut shares = Vec::from_iter(shares.filter(|share| share.1 > 0));
+    shares.compact_sort_by_key(|share| share.hundredths());
+    let needed = needed_votes(rule, shares.len() as u32);
+    shares.into_iter().nth_back(needed as usize - 1).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -90,8 +112,10 @@ mod tests {
             ("ddd", "d", "d", "d", "d"),
             ("dds", "s", "d", "d", "d"),
             ("dss", "s", "s", "d", "s"),
-            ("ssu", "s", "s", "s", "s"),
-            ("su", "u", "u", "u", "u"),
+            ("ssu", "u", "s", "s", "s"),
+            ("su", "u", "u", "s", "u"),
+            ("ssuuu", "u", "u", "s", "s"),
+            ("so", "s", "s", "s", "s"),
             ("ddsu", "u", "u", "d", "d"),
             // Stale and unknown rows do not count.
             ("doo?", "d", "d", "d", "?"),
@@ -108,6 +132,16 @@ mod tests {
                 let found = target_state(rule, states(seen));
                 assert_eq!(Some(found), expected, "{seen:?} {rule:?}");
             }
+        }
+    }
+
+    #[test]
+    fn the_same_rules_choose_among_figures_for_loss() {
+        use DownWhen::{All, Any, AtLeast, Majority};
+        let shares = [Ratio(2, 10), Ratio(0, 0), Ratio(4, 10), Ratio(1, 10), Ratio(3, 10)];
+        for (rule, lost) in [(Any, 4), (AtLeast(2), 3), (Majority, 2), (All, 1), (AtLeast(9), 1)] {
+            assert_eq!(agreed_loss(rule, shares.into_iter()), Ratio(lost, 10), "{rule:?}");
+            assert_eq!(agreed_loss(rule, [].into_iter()), Ratio(0, 0));
         }
     }
 }

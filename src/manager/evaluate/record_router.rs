@@ -13,7 +13,8 @@
 use std::collections::{HashMap, VecDeque};
 use std::iter::Peekable;
 
-use super::packet_loss::LineDelay;
+use super::line_loss::LineLoss;
+use super::packet_loss::Packets;
 use super::row::RowRecord;
 use super::site::unclassified::{Network, Unanswered};
 use crate::base::units::AddressScope;
@@ -52,7 +53,7 @@ pub struct RecordRouter {
     /// Unanswered probes in the records of early releases. They are buffered until it is known
     /// whether the target or the agent's network was at fault.
     unanswered: Network<Name, (Sample, Wall, RowRecord)>,
-    pub(super) line_delay: LineDelay,
+    pub(super) line_loss: LineLoss,
 }
 
 impl RecordRouter {
@@ -146,7 +147,7 @@ impl RecordRouter {
         }
         RowRecord::Result {
             answered_us: sample.ok().then_some(sample.us),
-            packets: sample.measurement(),
+            packets: sample.measurement().map(Packets::from),
         }
     }
 
@@ -280,6 +281,6 @@ fn by_name<R>(
 fn summarized_result(us: u64) -> RowRecord {
     RowRecord::Result {
         answered_us: Some(us),
-        packets: Some(Measurement::Connected(us.min(999_999))),
+        packets: Some(Measurement::Connected(us.min(999_999)).into()),
     }
 }

@@ -17,10 +17,11 @@ use std::time::Duration;
 
 use super::downtime::STARTS_WITHIN;
 use super::health::{Health, State, Streak};
-use super::packet_loss::Loss;
+use super::lossy::Suspicion;
+use super::packet_loss::{Loss, Packets};
 use super::timeline::{StateChange, Timeline, keep_latest, merge_old_slow_periods, periods_in};
 use crate::model::maintenance::Span;
-use crate::model::{Measurement, Rules, Versioned, Wall};
+use crate::model::{Rules, Versioned, Wall};
 
 /// An agent's latest result for a target is considered stale after this many probe intervals.
 const STALE_INTERVALS: u32 = 3;
@@ -37,7 +38,7 @@ const REPLACED_WITHIN: Duration = Duration::from_secs(1);
 pub enum RowRecord {
     /// A probe result. `answered_us` is the latency in microseconds, or `None` if the probe failed.
     /// `packets` is the measurement from which packet loss is estimated, if the probe provides one.
-    Result { answered_us: Option<u64>, packets: Option<Measurement> },
+    Result { answered_us: Option<u64>, packets: Option<Packets> },
     /// The agent could not determine whether the target is up.
     Unknown,
     /// Probing started, with the given `interval` between probes. `resumed` is true if the agent is
@@ -137,7 +138,10 @@ impl RowTimeline {
 
         let previous = self.decided().map_or(State::Unknown, |(state, _)| state);
         let rules = self.rules.at(streak.since);
+        let level = |loss: &Loss| (loss.is_raised(), loss.is_lossy());
+        let previous_level = level(&self.health.loss);
         self.health.apply(rules, streak);
+        self.changed |= level(&self.health.loss) != previous_level;
         let (state, since) = self.decided().unwrap_or((State::Unknown, streak.since));
         if state != previous {
             self.backdate(since.min(streak.since), state);
@@ -183,8 +187,11 @@ impl RowTimeline {
         Arc::make_mut(&mut self.changes).truncate(keep_count);
         let decided =
             self.changes.last().filter(|(_, state)| state.is_responding() == Some(is_success));
-        self.health = Health::default();
+        self.health.recent.clear();
         self.health.decided = decided.map(|(since, state)| (*state, *since));
+        if let Some(suspicion) = &mut self.health.loss.suspicion {
+            suspicion.rewind_to(at);
+        }
         self.changed = true;
     }
 
@@ -192,7 +199,9 @@ impl RowTimeline {
     /// unknown, and only later results are used to decide the next state.
     pub fn record_unknown(&mut self, at: Wall) {
         self.mark_stale_if_overdue(at);
-        self.health = Health { loss: self.health.loss.excused(), ..Health::default() };
+        self.health.recent.clear();
+        self.health.decided = None;
+        self.health.loss.interrupt();
         self.push_change(at, State::Unknown);
         self.set_last(at);
     }
@@ -200,7 +209,14 @@ impl RowTimeline {
     /// Lets the next results decide the state from scratch, unless an outage has yet to end.
     pub fn forget_success(&mut self) {
         self.health.decided.take_if(|(state, _)| state.responds());
+        self.health.loss = Loss::default();
         self.changed = true;
+    }
+
+    /// Restores the `suspicion` of loss that was saved before a restart. Call this before replaying results.
+    pub fn restore_suspicion(&mut self, mut suspicion: Suspicion, now: Wall) {
+        suspicion.rewind_to(now);
+        self.health.loss.suspicion = Some(Box::new(suspicion));
     }
 
     /// Records that the target is probed every `interval`, starting at `at`.
@@ -716,24 +732,21 @@ mod tests {
     }
 
     #[test]
-    fn an_excused_probe_keeps_the_figure_for_loss_but_does_not_blame_the_target() {
+    fn a_probe_that_could_not_run_or_a_clock_step_changes_no_verdict_on_loss() {
+        let packets = Some(crate::model::Measurement::Answered(1).into());
+        let lossy = RowRecord::Result { answered_us: Some(1_000), packets };
         for interval_s in [10, 300] {
-            for (is_line_lossy, expected) in [(true, State::Up), (false, State::Slow)] {
-                let interval = Duration::from_secs(interval_s);
-                let rules = Rules { interval, loss: Some(10), ..Rules::default() };
-                let mut row = RowTimeline::new(Span::ALL, rules.into(), None);
-                for number in 1..=109 {
-                    let packets = Some(Measurement::Answered(u32::from(number % 2 == 0)));
-                    let record = if number == 10 || (is_line_lossy && number % 10 == 0) {
-                        RowRecord::Unknown
-                    } else {
-                        RowRecord::Result { answered_us: Some(1_000), packets }
-                    };
-                    row.apply_record(Wall(number * interval_s * 1_000), record);
-                    assert!(number < 2 || row.loss().share().fraction() >= 0.2, "{number}");
+            let interval = Duration::from_secs(interval_s);
+            let rules = Rules { interval, loss: Some(10), ..Rules::default() };
+            let mut row = RowTimeline::new(Span::ALL, rules.into(), None);
+            for number in (1..=40).chain(5..=8) {
+                let record = if number % 10 == 0 { RowRecord::Unknown } else { lossy };
+                row.apply_record(Wall(number * interval_s * 1_000), record);
+                if record == lossy && row.loss().share().1 > 50 {
+                    assert_eq!(row.decided().unwrap().0, State::Slow, "{number}");
                 }
-                assert_eq!(row.decided().unwrap().0, expected);
             }
+            assert!(row.loss().is_lossy() && row.loss().share().1 > 50);
         }
     }
 }

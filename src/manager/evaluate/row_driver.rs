@@ -4,7 +4,7 @@
 //! target a record belongs to, which findings count, and which failures are excused. They differ
 //! only in what they keep: the board keeps the latest details, and the history keeps statistics.
 
-use super::packet_loss::LineDelay;
+use super::line_loss::{LineLoss, Route};
 use super::record_router::RecordRouter;
 use super::row::RowRecord;
 use crate::fleet::{CatalogueTarget, Matcher};
@@ -53,7 +53,7 @@ pub fn apply<'c, K: Copy>(
     let at = manager_time(record.at);
     let find = |name: &Name, at| find(matcher.target(name, at)?);
     if let Some(ClockDetail::Line { evidence, .. }) = record.body.detail() {
-        router.line_delay.apply(evidence);
+        router.line_loss.apply(evidence, at);
     }
     let (target, row_update) = match record.body.detail() {
         Some(ClockDetail::CheckIn { target, run }) => {
@@ -67,16 +67,16 @@ pub fn apply<'c, K: Copy>(
         }) => (target, RowUpdate::Trace(hops)),
         _ => {
             let record = matcher.without_foreign_findings(record, judged_at);
-            let delay = std::mem::take(&mut router.line_delay);
+            let line = std::mem::take(&mut router.line_loss);
             let host_of = |row: RowRef<'c, K>| row.host;
             let has_restarted = router.route(
                 &record,
                 manager_time,
                 find,
                 host_of,
-                &mut timeline_updates(&delay, update),
+                &mut timeline_updates(&line, update),
             );
-            router.line_delay = delay;
+            router.line_loss = line;
             return has_restarted.then_some(at);
         }
     };
@@ -95,7 +95,7 @@ pub fn finish<'c, K>(
 ) {
     router.finish(
         |name, at| find(matcher.target(name, at)?),
-        &mut timeline_updates(&LineDelay::default(), update),
+        &mut timeline_updates(&LineLoss::default(), update),
     );
 }
 
@@ -104,7 +104,7 @@ pub fn finish<'c, K>(
 /// A failure that the agent blamed on its network becomes an ordinary one if the target doesn't need
 /// the line. It is still suppressed later if the LAN was down.
 fn timeline_updates<'c, K>(
-    delay: &LineDelay,
+    line: &LineLoss,
     mut update: impl FnMut(RowRef<'c, K>, Wall, RowUpdate<'_>),
 ) -> impl FnMut(RowRef<'c, K>, Wall, RowRecord, Option<&Sample>) {
     move |row, at, mut record, sample| {
@@ -114,9 +114,13 @@ fn timeline_updates<'c, K>(
             record = RowRecord::Result { answered_us: None, packets: None };
         }
         if let RowRecord::Result { packets: Some(packets), .. } = &mut record {
-            *packets = delay.discount(*packets, || {
-                let addr = sample?.addr.as_deref().copied();
-                Some(addr.or(row.target.endpoint_at(at).0.literal())?.ip())
+            *packets = line.assess(packets.measured, at, || {
+                let addr = sample.and_then(|sample| sample.addr.as_deref().copied());
+                Route {
+                    ip: addr.or(row.target.endpoint_at(at).0.literal()).map(|addr| addr.ip()),
+                    needs_line: row.target.rules.at(at).needs_line,
+                    is_ping: row.target.was_pinged_at(at),
+                }
             });
         }
         update(row, at, RowUpdate::Timeline(record, sample));

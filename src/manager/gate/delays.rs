@@ -86,6 +86,13 @@ pub const POOR_LINE: Duration = EPISODE_PAUSE;
 /// `Lull`: the same if the trouble has returned within this time. Three days span the weekend of a line
 /// that is only busy on working days.
 pub const CHRONIC: Duration = Duration::from_hours(72);
+/// `LossPause`: how long after a message about loss the next one waits. That is about the time that a target
+/// with this `interval` needs to become lossy.
+pub fn loss_pause(interval: Duration) -> Duration {
+    (interval * 60).clamp(Duration::from_mins(1), Duration::from_hours(5))
+}
+/// `LossPause`: from the third warning in a row, the wait is this many times as long.
+pub const LOSS_SERIES_PAUSES: u32 = 6;
 /// How often people may hear that a chronically poor line has become worse.
 pub const CHRONIC_NEWS: Duration = Duration::from_hours(24);
 

@@ -15,10 +15,12 @@
 //! | [`unsteady`] | which repeated outages are announced, and how long their recovery waits |
 //! | [`series`] | which relapses during that wait get a reminder |
 //! | [`damper`] | how long a warning stays open if its trouble keeps coming back |
+//! | [`loss`] | when a receiver hears that a target is lossy |
 //! | [`urgency`] | which messages wake people |
 
 pub mod damper;
 pub mod delays;
+pub mod loss;
 mod rules;
 mod series;
 pub mod site;
@@ -26,6 +28,7 @@ pub mod target;
 pub mod unsteady;
 pub mod urgency;
 
+use loss::LossWarning;
 use rules::Holds;
 pub use rules::{Hold, Rule};
 
@@ -51,6 +54,8 @@ pub struct Facts {
     pub is_chronic: bool,
     /// The period of the warning about one of a target's servers, which stands beside `condition`.
     pub broken_server: Option<Span>,
+    /// The warning about a target's loss, which outlasts [`Condition::Lossy`].
+    pub loss: Option<LossWarning>,
     /// What the rules for its kind of subject have found.
     pub holds: Vec<Hold>,
     pub muted: Option<Cause>,
@@ -96,11 +101,12 @@ pub struct Announcement {
     pub urgency: Urgency,
     /// If it is the warning that stands for the short outages of an unstable subject, when the latest ended.
     pub notice_at: Option<Wall>,
-    /// See [`Facts`] for these four.
+    /// See [`Facts`] for these five.
     pub recovered_at: Option<Wall>,
     pub relapsed_at: Option<Wall>,
     pub is_chronic: bool,
     pub broken_server: Option<Span>,
+    loss: Option<LossWarning>,
 }
 
 /// Returns the verdict on the subject of `facts`.
@@ -115,6 +121,7 @@ pub fn decide(facts: Facts, now: Wall) -> Verdict {
             relapsed_at: facts.relapsed_at,
             is_chronic: facts.is_chronic,
             broken_server: facts.broken_server,
+            loss: facts.loss,
         }
     });
     let is_gone = facts.condition.is_some_and(|is| is.condition == Condition::Gone);
@@ -157,6 +164,7 @@ impl Verdict {
                 relapsed_at: None,
                 is_chronic: false,
                 broken_server: None,
+                loss: None,
             }),
         }
     }
@@ -178,6 +186,10 @@ impl Verdict {
         let Span { from, until } = latest.broken_server?;
         let is = Condition::Flapping.since(from);
         Some(Announcement { is, urgency: Urgency::Warning, notice_at: Some(until), ..latest })
+    }
+
+    pub fn loss_warning(self) -> Option<LossWarning> {
+        Some(self.latest()?.loss?.under(self.hold()))
     }
 
     pub fn latest(self) -> Option<Announcement> {

@@ -28,6 +28,8 @@ pub enum Rule {
     Damping,
     /// Mild symptoms or short outages have paused, but not for long enough to give the all-clear.
     Lull,
+    /// The receiver has just had a message about loss, and other targets may follow.
+    LossPause,
     OutageAfter,
     /// There have been outages lately, so a short one is no news.
     Unsteady,

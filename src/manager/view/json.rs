@@ -38,6 +38,7 @@ pub fn write_target(o: &mut Object<'_>, target: &TargetStatus<'_>) {
         .or_null("last_us", target.last_us)
         .or_null("why", target.why)
         .field("flapping", &target.flapping)
+        .flag("lossy", target.is_lossy)
         .or_null("muted", muted)
         .flag("paused", target.is_paused())
         .field("partly_since", &target.partial_outage_since)
@@ -58,6 +59,7 @@ fn write_row(o: &mut Object<'_>, row: &RowStatus) {
         .or_null("p50_us", latest.p50_us)
         .or_null("p95_us", latest.p95_us)
         .f64("loss", row.loss.fraction())
+        .flag("lossy", row.is_lossy)
         .field("flapping", &row.flapping);
 }
 

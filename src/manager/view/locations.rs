@@ -13,6 +13,7 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
 use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::evaluate::certificate::describe;
+use crate::manager::evaluate::packet_loss::highest_loss;
 use crate::model::wording::{
     Diagnosis, INTERNET_DOWN, INTERNET_OR_LAN_DOWN, LAN_DOWN, NO_CONTACT, NOT_MEASURED, Problem,
     Reason, SiteProblem, Status, WITHOUT_ALERTS,
@@ -43,7 +44,7 @@ impl StateClass {
         match status {
             Status::Down => StateClass::Down,
             Status::Unreachable | Status::NotMeasured | Status::Waiting => StateClass::Unreachable,
-            Status::Failing | Status::Slow | Status::Unstable => StateClass::Slow,
+            Status::Failing | Status::Slow | Status::Lossy | Status::Unstable => StateClass::Slow,
             Status::Off | Status::Maintenance | Status::Paused => StateClass::Muted,
             Status::Up => StateClass::Up,
         }
@@ -301,6 +302,13 @@ pub fn reason(target: &TargetStatus<'_>) -> Option<String> {
         Status::Down | Status::Off if text.is_empty() => {
             Some("has just answered again".to_string())
         }
+        Status::Lossy if text.is_empty() => {
+            let lossy = target.rows.iter().filter(|row| row.is_lossy);
+            Some(format!(
+                "{} packet loss",
+                highest_loss(lossy.map(|row| row.loss)).short_percent()?
+            ))
+        }
         Status::Unstable if text.is_empty() => {
             target.rows.iter().find_map(|row| row.wrong_answers.clone())
         }
@@ -446,7 +454,7 @@ fn diagnose<'s>(
     }
 
     let (bad_state, status) = if target.state == State::Slow && !target.is_partly_down {
-        (State::Slow, Status::Slow)
+        (State::Slow, target.status())
     } else {
         (State::Down, Status::Down)
     };

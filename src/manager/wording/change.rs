@@ -8,6 +8,7 @@
 use std::fmt::Display;
 use std::time::Duration;
 
+use super::loss::describe_loss;
 use super::site::SiteText;
 use super::style::{describe_period, duration_suffix, has_one_site};
 use super::viewpoints::describe_viewpoints;
@@ -24,16 +25,14 @@ use crate::manager::evaluate::certificate::{describe, describe_lost_trust};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::lost_target;
-use crate::manager::evaluate::packet_loss::highest_loss;
 use crate::manager::evaluate::timeline::periods_in;
 use crate::manager::gate::delays;
 use crate::model::alert::{Change, Condition, Subject, Urgency};
 use crate::model::maintenance::Span;
-use crate::model::stats::Ratio;
 use crate::model::wording::{
     Closure, NOT_MEASURED, Reason, STILL_UNSTABLE, describe_outage_length,
 };
-use crate::model::{Certificate, Failure, Name, Rules, Wall};
+use crate::model::{Certificate, Failure, Name, Wall};
 
 pub(super) const SHORT_ONES_OMITTED: &str = "further short outages are not reported";
 
@@ -467,7 +466,8 @@ fn describe_target(
     let observers = describe_viewpoints(board, target, &rows, names);
 
     let mut suffix = duration_suffix(change, names);
-    let comma = if change.is.is_fine() { "" } else { "," };
+    let is_up = matches!(change.is.condition, Condition::Fine | Condition::Lossy);
+    let comma = if is_up { "" } else { "," };
     if let Some(downtime) = downtime_of_series(board, change, names) {
         let length =
             length_by_clock(board, change, names).unwrap_or(names.length(change.counted()));
@@ -493,15 +493,35 @@ fn describe_target(
             format!("{name} {word}{observers}: it keeps dropping out; {SHORT_ONES_OMITTED}")
         }
         Condition::Slow => {
-            let rows = readable(&rows, names.audience);
-            let loss = highest_loss(rows.iter().map(|row| row.current().loss().share()));
             // The target may be recovering, and its latest result then explains nothing.
-            let limit = board.rows.rules(target).slow.unwrap_or_default();
-            let last = latest_result(&rows).filter(|last| Duration::from_micros(last.us) >= limit);
+            let limit = board.rows.rules(target).slow;
+            let last = latest_result(&readable(&rows, names.audience))
+                .filter(|last| Some(Duration::from_micros(last.us)) >= limit);
             let latency = last.map(|last| format_latency(last.us));
-            let limits = describe_slow_criteria(board.rows.rules(target), loss, format_duration);
-            let details = latency.into_iter().chain(limits);
+            let limit = limit.map(|limit| format!("over {}", format_duration(limit)));
+            let details = latency.into_iter().chain(limit);
             with_cause(&format!("{name} slow{observers}"), &details.join(", ")) + &suffix
+        }
+        Condition::Lossy => {
+            let loss = describe_loss(&rows, names.audience).unwrap_or_default();
+            if change.was.condition == Condition::Down {
+                with_cause(
+                    &format!("{name} responds again{suffix}, but is lossy{observers}"),
+                    &loss,
+                )
+            } else {
+                with_cause(&format!("{name} lossy{observers}"), &loss)
+            }
+        }
+        _ if change.was.condition == Condition::Lossy
+            && board.rows.rules(target).loss.is_none() =>
+        {
+            format!("{name} up{observers}; its packet loss is no longer watched")
+        }
+        _ if change.was.condition == Condition::Lossy
+            && board.targets[target].loss.was_chronic() =>
+        {
+            format!("{name} up{observers}, and has not been lossy for three days")
         }
         _ => format!("{name} up{observers}{suffix}"),
     }
@@ -643,25 +663,6 @@ fn describe_past_outage(
     } else {
         format!("{name} was down for {duration}, from {period}")
     }
-}
-
-/// Describes the thresholds that a slow target exceeds, such as `over 300ms` or
-/// `packets lost in 12% of connections`.
-pub fn describe_slow_criteria(
-    rules: &Rules,
-    loss: Ratio,
-    format_duration: impl Fn(Duration) -> String,
-) -> Vec<String> {
-    let mut criteria = Vec::new();
-    if let Some(limit) = rules.slow {
-        criteria.push(format!("over {}", format_duration(limit)));
-    }
-    if rules.loss.is_some()
-        && let Some(share) = loss.short_percent()
-    {
-        criteria.push(format!("packets lost in {share} of connections"));
-    }
-    criteria
 }
 
 /// Describes which agents observed something, as in `from attic, cellar` or `from all 3 agents`.

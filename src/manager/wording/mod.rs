@@ -1,6 +1,7 @@
 //! Puts changes into words, for the event log and for alerts. Nothing here decides what is announced.
 
 mod change;
+mod loss;
 mod site;
 mod site_alert;
 mod site_episode;
@@ -9,7 +10,7 @@ mod style;
 mod viewpoints;
 mod wrong_answers;
 
-pub use change::{describe_observers, describe_slow_criteria};
+pub use change::describe_observers;
 
 use crate::base::units::{format_spaced_length, millis};
 use crate::fleet::Selection;
@@ -27,6 +28,7 @@ use change::{
     is_between_losses, is_only_unstable, lost_sites, sites_of_past_loss, unstable_sites,
     visible_failure,
 };
+use loss::loss_details;
 use site::{SiteText, line_conditions};
 
 impl Wording for BoardView<'_> {
@@ -142,6 +144,12 @@ impl Wording for BoardView<'_> {
         {
             event.remark = Some(Remark::StillUnstable);
             details.push(format!("it is {STILL_UNSTABLE}, and {meaning}"));
+        }
+        if let Some(SubjectIndex::Target(target)) = self.board.find_subject(&change.subject) {
+            if change.is.condition == Condition::Lossy && verdict.notice().is_some() {
+                details.push(format!("it keeps dropping out, and {SHORT_ONES_OMITTED}"));
+            }
+            details.extend(loss_details(self.board, target, change, selection));
         }
         details.extend(describe_damping(self.board, change));
         details.extend(describe_time(self.board, &dated, selection, self.now));

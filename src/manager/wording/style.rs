@@ -57,7 +57,7 @@ pub(super) fn duration_suffix(change: &Change, names: Names<'_>) -> String {
         }
         _ if change.counted().is_zero() => String::new(),
         (was, Condition::Slow) => format!(", after {lasted} {}", names.word(was)),
-        (was @ (Condition::Slow | Condition::Flapping), _) => {
+        (was @ (Condition::Slow | Condition::Lossy | Condition::Flapping), _) => {
             format!(" after {lasted} {}", names.word(was))
         }
         _ => format!(" after {lasted}"),

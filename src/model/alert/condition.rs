@@ -23,6 +23,8 @@ words! {
         Trouble = "trouble",
         Flapping = "flapping",
         Slow = "slow",
+        /// A target loses too many packets. Programs see that as `slow`.
+        Lossy = "lossy",
         /// A line's symptoms exceed a limit.
         SeverelyDegraded = "slow",
         /// A certificate expires soon or is invalid.
@@ -101,6 +103,7 @@ impl Condition {
                 "up"
             }
             (Condition::Fine, Subject::Backup(_)) => "main",
+            (Condition::Lossy, _) => Condition::Slow.as_str(),
             (Condition::SeverelyDegraded | Condition::MildlyDegraded, _) => "degraded",
             (Condition::DegradedEarlier, _) => "degraded earlier",
             (Condition::OnBackup, _) => "backup",
@@ -121,6 +124,7 @@ impl Condition {
             Condition::Away => NO_CONTACT,
             Condition::UplinkDown => INTERNET_OR_LAN_DOWN,
             Condition::Flapping => Status::Unstable.as_str(),
+            Condition::Lossy => Status::Lossy.as_str(),
             Condition::Fine if matches!(subject, Subject::Agent(_)) => Status::Up.as_str(),
             _ => self.display_name(subject),
         }
@@ -139,7 +143,7 @@ impl Condition {
     pub fn event_kind(self, subject: &Subject) -> EventKind {
         match (subject, self) {
             (Subject::Target(_), Condition::Down | Condition::Flapping) => EventKind::Down,
-            (Subject::Target(_), Condition::Slow) => EventKind::Slow,
+            (Subject::Target(_), Condition::Slow | Condition::Lossy) => EventKind::Slow,
             (Subject::Target(_), _) => EventKind::Up,
             (Subject::Manager(_), _) => EventKind::Alive,
             (Subject::Certificate(_), _) => EventKind::Certificate,
@@ -175,7 +179,7 @@ impl Change {
     pub fn describe_ended_problem(&self) -> Option<&'static str> {
         let has_ended = matches!(
             (self.was.condition, self.is.condition),
-            (_, Condition::Fine) | (Condition::Down, Condition::Slow)
+            (_, Condition::Fine) | (Condition::Down, Condition::Slow | Condition::Lossy)
         );
         let words = match (&self.subject, self.was.condition) {
             (_, Condition::Fine | Condition::Gone) => return None,
@@ -184,6 +188,7 @@ impl Change {
             (Subject::Target(_) | Subject::Agent(_), Condition::Down) => "was down",
             (Subject::Target(_) | Subject::Agent(_), Condition::Flapping) => "was unstable",
             (Subject::Target(_), Condition::Slow) => "was slow",
+            (Subject::Target(_), Condition::Lossy) => "was lossy",
             (Subject::Agent(_), Condition::Away) => "had no contact",
             (Subject::Agent(_), Condition::UplinkDown) => "had its internet or LAN down",
             (Subject::Agent(_), Condition::Trouble) => "did not work properly",

@@ -125,14 +125,17 @@ impl Field for Notification {
 }
 
 /// Parses a condition of `subject` that was written by [`Condition::display_name`]. An unrecognised
-/// name is parsed as `Fine`. A line is severely degraded unless `grade_key` says otherwise.
+/// name is parsed as `Fine`. The keys that qualify it begin with `prefix`.
 fn read_condition(
     event: &Value<'_>,
     key: &str,
-    grade_key: &str,
+    prefix: &str,
     subject: &Subject,
 ) -> Result<Condition, String> {
-    if event.field(grade_key) == Ok(Grade::Mild) {
+    if event.field(&format!("{prefix}lossy")) == Ok(true) {
+        return Ok(Condition::Lossy);
+    }
+    if event.field(&format!("{prefix}grade")) == Ok(Grade::Mild) {
         return Ok(Condition::MildlyDegraded);
     }
     let word: String = event.field(key)?;
@@ -158,8 +161,8 @@ impl Field for AlertEvent {
         Ok(AlertEvent {
             change: Change {
                 on: value.field("kind")?,
-                was: read_condition(value, "was", "was_grade", &subject)?.since(began),
-                is: read_condition(value, "state", "grade", &subject)?.since(since),
+                was: read_condition(value, "was", "was_", &subject)?.since(began),
+                is: read_condition(value, "state", "", &subject)?.since(since),
                 subject,
                 uncounted_ms,
             },
@@ -219,6 +222,8 @@ impl Field for AlertEvent {
                 .field("symptoms", &(!self.symptoms.is_empty()).then(|| self.symptoms.clone()))
                 .field("grade", &grade)
                 .field("was_grade", &was_grade)
+                .flag("lossy", self.is.condition == Condition::Lossy)
+                .flag("was_lossy", self.was.condition == Condition::Lossy)
                 .field("closed", &self.closure.filter(|closure| *closure != Closure::Paused))
                 .field("urgent", &self.urgent)
                 .flag("reminder", self.is_reminder)

@@ -88,6 +88,7 @@ impl AlertEvent {
             (Condition::UplinkDown, _) => "internet down",
             (Condition::Flapping, _) if self.ends_site_outage() => "back, but unstable",
             (Condition::Flapping, _) => "unstable",
+            (Condition::Lossy, _) => "lossy",
             (Condition::Partly, _) => "unreachable from some sites",
 
             (Condition::Fine, Condition::Trouble) => "works again",
@@ -96,6 +97,7 @@ impl AlertEvent {
                 "up, but still unstable"
             }
             (Condition::Fine, Condition::Slow) => "up after being slow",
+            (Condition::Fine, Condition::Lossy) => "no longer lossy",
             (Condition::Fine, Condition::Partly) => "up everywhere again",
             (Condition::Fine, _) if !self.subject.names_target() => "back again",
             _ => self.state_name(),

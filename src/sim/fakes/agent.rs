@@ -47,7 +47,7 @@ pub struct SimAgent {
 
 /// A probe's duration and, if it fails, the reason.
 pub type Finding = (Duration, Option<FailureKind>);
-/// A [`Finding`], and how long connecting took if the result records that.
+/// A [`Finding`], and how long connecting or a ping's round trip took if the result records that.
 pub type TimedFinding = (Finding, Option<Duration>);
 
 impl SimAgent {
@@ -201,7 +201,7 @@ impl SimAgent {
             if job.retries != target.retries {
                 Arc::make_mut(&mut Arc::make_mut(&mut target).settings).retries = job.retries;
             }
-            let ((takes, why), connect) = probe(&target);
+            let ((mut takes, why), connect) = probe(&target);
             if job.target.kind.is_heartbeat() {
                 self.unrecorded.push(self.agent.prober.poll_heartbeat(&job));
                 recorded.extend(self.take_recorded());
@@ -211,8 +211,13 @@ impl SimAgent {
             let mut sample = sample(&job.target.name, takes, why, late);
             if self.times_connects && target.kind == CheckKind::Ping {
                 // A request is repeated after each second without a reply.
-                sample.tries = 1 + job.retries.min(takes.as_secs() as u32);
-                sample.phases.first_byte = connect.map(|took| took.subsec_micros().into());
+                let waited = takes - connect.unwrap_or_default();
+                sample.tries = 1 + job.retries.min(waited.as_secs() as u32);
+                sample.us = micros(connect.unwrap_or(takes));
+                sample.phases.first_byte = connect.map(micros);
+                if sample.tries > 1 {
+                    takes = target.timeout;
+                }
             } else {
                 sample.phases.connect = connect.map(micros);
             }

@@ -327,6 +327,12 @@ impl SimManager {
         verdicts
     }
 
+    /// Returns the targets that screens call lossy, once for each of their agents.
+    pub fn lossy_targets(&self) -> Vec<Name> {
+        let rows = self.core.board().snapshot(self.now()).rows;
+        rows.into_iter().filter(|row| row.overall.is_lossy).map(|row| row.target).collect()
+    }
+
     /// Returns whether the alert for `subject` waits because of this `rule`.
     pub fn is_held_by(&self, subject: &Subject, rule: Rule) -> bool {
         let board = self.core.board();

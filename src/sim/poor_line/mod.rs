@@ -3,6 +3,7 @@
 mod days;
 mod episodes;
 mod limited;
+mod lossy_targets;
 mod recording;
 mod site;
 mod unsteady;

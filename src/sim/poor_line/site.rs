@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use crate::agent::simulated::{Finding, SimAgent, SimSession};
+use crate::agent::simulated::{Finding, SimAgent, SimSession, TimedFinding};
 use crate::line::path::{Contact, Dialled};
 use crate::manager::evaluate::site::DegradedPeriod;
 use crate::manager::history::report::Report;
@@ -15,7 +15,8 @@ use crate::probe::hop::{HopPing, HopReply};
 use crate::sim::fleet::fleet_path;
 use crate::sim::host::{BEGINS_MS, Host};
 use crate::sim::ping_limit::PingLimit;
-use crate::sys::clock::{self, simulated as time};
+use crate::sys::clock;
+use crate::sys::clock::simulated::{self as time, SeededRng};
 use crate::sys::files;
 
 const GATEWAY: [u8; 4] = [192, 168, 1, 1];
@@ -48,6 +49,9 @@ pub struct Site {
     pub ping_limit: Option<PingLimit>,
     /// The public hosts that have stopped answering pings.
     pub dead: Vec<IpAddr>,
+    /// The hosts that lose a percentage of their pings, and the dice that choose which.
+    pub lossy: Vec<(IpAddr, u64)>,
+    pub dice: SeededRng,
     pub told: Vec<Told>,
     /// The number of pings across the line.
     pub pings: u64,
@@ -78,6 +82,8 @@ impl Site {
             is_on_backup: false,
             ping_limit: None,
             dead: Vec::new(),
+            lossy: Vec::new(),
+            dice: SeededRng::new(0),
             told: Vec::new(),
             pings: 0,
         };
@@ -156,19 +162,27 @@ impl Site {
         }
         let limit = RefCell::new(self.ping_limit.as_mut());
         let forwards = |sent| limit.borrow_mut().as_mut().is_none_or(|limit| limit.forwards(sent));
-        agent.step_with_pings(
-            |target| match target.address.literal().map(|addr| addr.ip()) {
-                Some(IpAddr::V4(ip)) if ip.is_private() => (Duration::from_millis(1), None),
-                Some(ip) if target.kind == CheckKind::Ping => {
-                    echo(line, target, &|sent| forwards(sent) && !self.dead.contains(&ip))
+        let dice = RefCell::new(&mut self.dice);
+        let answers = |ip| {
+            let percent = self.lossy.iter().find(|(host, _)| *host == ip).map(|(_, it)| *it);
+            !self.dead.contains(&ip) && percent.is_none_or(|it| dice.borrow_mut().below(100) >= it)
+        };
+        agent.step_with_connect_times(
+            |target| {
+                let ip = target.address.literal().map(|addr| addr.ip());
+                let is_local = matches!(ip, Some(IpAddr::V4(ip)) if ip.is_private());
+                let line: Line<'_> = if is_local { &|_| Some(1) } else { line };
+                if let Some(ip) = ip.filter(|_| target.kind == CheckKind::Ping) {
+                    return echo(line, target, &|sent| (is_local || forwards(sent)) && answers(ip));
                 }
-                _ => connect(line, second, target.timeout),
+                let (took, failure) = connect(line, second, target.timeout);
+                ((took, failure), failure.is_none().then_some(took))
             },
             |ping| {
                 let crosses = ping.ttl > 1 && ping.destination != IpAddr::from(GATEWAY);
                 self.pings += u64::from(crosses);
                 let is_dropped = crosses && ping.port().is_none() && !forwards(clock::mono());
-                if is_dropped || (ping.ttl > 2 && self.dead.contains(&ping.destination)) {
+                if is_dropped || (ping.ttl > 2 && !answers(ping.destination)) {
                     return HopReply::Lost;
                 }
                 reply(line, second, ping, router)
@@ -225,6 +239,12 @@ impl Site {
         manager.report(manager.now())
     }
 
+    /// Returns the targets that screens call lossy.
+    pub fn lossy_targets(&self) -> Vec<String> {
+        let names = self.manager.program.as_ref().unwrap().lossy_targets();
+        names.iter().map(ToString::to_string).collect()
+    }
+
     pub fn degraded_periods(&self) -> Vec<DegradedPeriod> {
         self.report().sites[0].degraded.clone()
     }
@@ -246,14 +266,16 @@ fn connect(line: Line<'_>, second: u64, timeout: Duration) -> Finding {
 
 /// Returns the outcome of a ping target's probe, which is retried once a second. `arrives` tells whether a
 /// request that is sent at some time would reach the target on a clean line.
-fn echo(line: Line<'_>, target: &Target, arrives: &dyn Fn(Mono) -> bool) -> Finding {
+fn echo(line: Line<'_>, target: &Target, arrives: &dyn Fn(Mono) -> bool) -> TimedFinding {
     for wait in (0..=target.retries.into()).map(Duration::from_secs) {
         let sent = clock::mono().after(wait);
-        if let (true, Some(ms)) = (arrives(sent), line(sent.0 / S)) {
-            return (wait + Duration::from_millis(ms), None);
+        if let (true, Some(took)) = (arrives(sent), line(sent.0 / S).map(Duration::from_millis))
+            && wait + took <= target.timeout
+        {
+            return ((wait + took, None), Some(took));
         }
     }
-    (target.timeout, Some(FailureKind::Timeout))
+    ((target.timeout, Some(FailureKind::Timeout)), None)
 }
 
 fn reply(line: Line<'_>, second: u64, ping: &HopPing, router: IpAddr) -> HopReply {

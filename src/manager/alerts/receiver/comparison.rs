@@ -312,6 +312,7 @@ impl Receiver {
         now: Wall,
     ) -> Option<TimedCondition> {
         let is = self.own_condition(source, subject, verdict, now)?;
+        let is = self.with_loss(subject, verdict, is, now).condition?;
         let known = self.state.reported_condition(subject);
         // Any other problem and its recovery come first.
         let is_calm = is.is_fine() && matches!(known, Condition::Fine | Condition::Flapping);
@@ -321,11 +322,11 @@ impl Receiver {
         self.as_notice(subject, warning, mute.or(has_paused.then_some(Rule::Lull)), now)
     }
 
-    /// Like [`Self::wanted_condition`], without the warning about a broken server.
+    /// Like [`Self::wanted_condition`], without the warnings about loss and a broken server.
     ///
     /// A slow target counts as up unless the receiver subscribes to `slow`, and so does a line with
     /// mild symptoms if the receiver would open an incident.
-    fn own_condition(
+    pub(super) fn own_condition(
         &self,
         source: &impl AlertSource,
         subject: &Subject,
@@ -386,6 +387,8 @@ impl Receiver {
             _ if !self.concerns(subject) => Condition::Gone,
             Condition::Trouble if self.is_unaffected(source, subject) => Condition::Fine,
             Condition::Slow if !self.wants(EventKind::Slow) => Condition::Fine,
+            // Its warning is added afterwards.
+            Condition::Lossy => Condition::Fine,
             Condition::MildlyDegraded if self.rule.has_incidents() => Condition::Fine,
             other => other,
         };

@@ -81,7 +81,9 @@ impl Receiver {
             return Some(obstacle);
         }
         let has_news = self.has_news(source, subject, now);
-        if let Some(hold) = verdict.hold().filter(|_| !has_news) {
+        let own = self.own_condition(source, subject, verdict, now);
+        let loss_hold = own.and_then(|is| self.with_loss(subject, verdict, is, now).hold);
+        if let Some(hold) = loss_hold.or(verdict.hold()).filter(|_| !has_news) {
             let rule = hold.rule();
             let until = hold.until().map(|until| self.sends_at(subject, rule, until));
             return Some(Obstacle::Gate { rule, until });

@@ -22,6 +22,7 @@ mod comparison;
 mod events;
 mod explanation;
 mod identities;
+mod loss;
 mod outcomes;
 mod past_outages;
 mod recipients;
@@ -382,6 +383,7 @@ impl Receiver {
             };
             // A message that bypasses the `group_wait` period doesn't restart it.
             let grouping_since = self.waiting_since;
+            self.pace_loss(source, &message);
             self.begin_delivery(message, last_outage_no, &review);
             self.waiting_since = grouping_since.or(self.waiting_since);
         } else if self.state.ended_notified != last_outage_no {
@@ -437,6 +439,11 @@ impl Receiver {
         }
     }
 
+    /// Returns whether messages may wait to be combined. Services with incidents group events themselves.
+    fn combines_messages(&self) -> bool {
+        !self.rule.group_wait.is_zero() && !self.rule.has_incidents()
+    }
+
     /// Starts the delivery of `message`, which is first saved to disk and then sent.
     fn begin_delivery(
         &mut self,
@@ -451,10 +458,8 @@ impl Receiver {
         self.save_at = Some(now);
         // Start the next `group_wait` period now, so that it overlaps with this delivery.
         self.waiting_since = Some(now);
-        // Services with incidents group events themselves, and warnings must not delay urgent news.
-        let groups_bursts = !self.rule.group_wait.is_zero()
-            && !self.rule.has_incidents()
-            && message.urgency() != Urgency::Warning;
+        // Warnings must not delay urgent news.
+        let groups_bursts = self.combines_messages() && message.urgency() != Urgency::Warning;
         if message.events.len() >= self.events_max() {
             // The changes that did not fit have waited already, so only the rate limit delays them.
             self.waiting_since = Some(now.before(self.rule.group_wait));

@@ -9,6 +9,7 @@ use crate::manager::alerts::coverage::{AgentReview, Incident, Review};
 use crate::manager::board::AlertSource;
 use crate::manager::evaluate::clock_step::{ClockStep, Times};
 use crate::manager::evaluate::timeline::keep_latest;
+use crate::manager::gate::loss::LossPace;
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Labels, Notification, Subject,
     TimedCondition, Urgency,
@@ -99,10 +100,11 @@ pub struct ReceiverState {
     /// [has incidents](AlertRule::has_incidents).
     pub opened: BTreeMap<Subject, Opened>,
     pub server: Option<KnownServer>,
+    pub loss_pace: LossPace,
 }
 
 times!(ReceiverState: notified, delivered_at, failing, not_before, latest, latest_others, incidents,
-    incidents_in_flight, recipients, site_problems, warnings_in_flight; in_flight, ended_notified,
+    incidents_in_flight, recipients, site_problems, warnings_in_flight, loss_pace; in_flight, ended_notified,
     ended_in_flight, delivered, failing_ms, named_at, opened, server);
 
 object_fields!(Notified: condition, since, at, unsure or false, unheard or false,
@@ -176,7 +178,8 @@ object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flig
     delivered_at, failing, failing_ms or 0, not_before, named_at, latest or Vec::new(),
     incidents or Vec::new(), incidents_in_flight or Vec::new(),
     recipients or Recipients::default(), site_problems or Vec::new(),
-    opened or BTreeMap::new(), server, latest_others or Vec::new(), warnings_in_flight or Vec::new());
+    opened or BTreeMap::new(), server, latest_others or Vec::new(), warnings_in_flight or Vec::new(),
+    loss_pace or LossPace::default());
 
 /// A receiver's file, as any release saved it.
 pub struct SavedReceiver {

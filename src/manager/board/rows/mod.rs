@@ -412,6 +412,25 @@ impl Rows {
         self.timelines.target(target).state().is_responding().filter(|_| self.is_reported(target))
     }
 
+    /// Returns whether a row that is slow is so because it loses packets.
+    pub fn is_row_lossy(&self, row: RowNo) -> bool {
+        self.timeline(row).state() == State::Slow && self.rows[row].current().loss().is_lossy()
+    }
+
+    /// Returns whether a target that is slow is so because it loses packets, according to any agent.
+    pub fn is_lossy(&self, target: TargetNo) -> bool {
+        self.of_target(target).any(|row| self.is_row_lossy(row))
+    }
+
+    /// Returns whether enough agents see a target lose more packets than it should, if not enough to be lossy.
+    pub fn has_raised_loss(&self, target: TargetNo, now: Wall) -> bool {
+        let vote = |row: RowNo| {
+            let is_raised = self.rows[row].current().loss().is_raised();
+            self.timeline(row).responds().then_some(if is_raised { State::Slow } else { State::Up })
+        };
+        self.count_votes(target, now, &vote) == State::Slow
+    }
+
     pub fn is_paused(&self, target: TargetNo) -> bool {
         self.any_row(target).is_paused()
     }
@@ -453,6 +472,9 @@ impl Rows {
                 Condition::Down if is_unreachable => timeline.state() == State::Unreachable,
                 Condition::Down => timeline.state() == State::Down,
                 Condition::Slow => timeline.state() == State::Slow,
+                Condition::Lossy => {
+                    self[*row].current().loss().is_lossy() && timeline.state() != State::Stale
+                }
                 _ => timeline.responds(),
             }
         };

@@ -14,6 +14,7 @@ use crate::manager::board::{Board, LiveAgent, Perspective, Rows};
 use crate::manager::evaluate::blindness::LatestProbe;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
+use crate::manager::evaluate::quorum::agreed_loss;
 use crate::manager::evaluate::site::{LineState, SiteCause};
 use crate::manager::silences::Cause;
 use crate::model::heartbeat::Timing;
@@ -265,6 +266,8 @@ fn row_status(
         why: row.failure(),
         text: row.status_text(),
         loss: row.current().loss().share(),
+        own_loss: row.current().loss().own_share(),
+        is_lossy: state == State::Slow && board.rows.is_row_lossy(row_no),
         recent: row.recent.to_vec(),
         certificate: row.certificate.as_deref().cloned(),
         last_run: row.last_run,
@@ -294,12 +297,16 @@ fn overall(board: &Board, target: TargetNo, perspective: Perspective, now: Wall)
         _ => rows_in(state).filter_map(|row| rows[row].since(state, rows.timeline(row))).max(),
     };
     let has_down_row = rows_in(State::Down).next().is_some();
+    let measuring = rows.of_target(target).filter(|row| state_of(*row).responds());
+    let own_losses = measuring.map(|row| rows[row].current().loss().own_share());
     let partial_outage = live.partial_outage.confirmed(rows, target);
 
     OverallStatus {
         state,
         since,
         flapping: timeline.flapping(now).is_some(),
+        is_lossy: state == State::Slow && rows.is_lossy(target),
+        own_loss: agreed_loss(rows.rules(target).down_when, own_losses),
         has_wrong_answers: rows.wrong_answers(target, now).next().is_some()
             || live.steadiness.broken_server.is_some()
             || rows.views_of(target).any(|row| row.has_broken_server(now)),

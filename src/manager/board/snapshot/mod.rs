@@ -57,8 +57,12 @@ pub struct RowStatus {
     pub why: Option<FailureKind>,
     /// The error message of the latest probe. It is untrusted and must be escaped for display.
     pub text: Box<str>,
-    /// The fraction of recent connections that needed a retransmission.
+    /// The fraction of recent requests that were lost, or of connections that needed a retransmission.
     pub loss: Ratio,
+    /// The same without the loss that the agent's line or LAN explains.
+    pub own_loss: Ratio,
+    /// Whether the state is slow because of that.
+    pub is_lossy: bool,
     /// The most recent results, oldest first.
     pub recent: Vec<CompactLatency>,
     /// The TLS certificate that the target last presented.
@@ -95,6 +99,10 @@ pub struct OverallStatus {
     /// recent results), an agent's time is that of its last result.
     pub since: Option<Wall>,
     pub flapping: bool,
+    /// Whether the state is slow because the target loses packets.
+    pub is_lossy: bool,
+    /// The highest [`RowStatus::own_loss`] that as many agents see as `down_when` asks for.
+    pub own_loss: Ratio,
     /// Whether some agent often gets wrong answers between successes.
     pub has_wrong_answers: bool,
     pub muted: Option<Cause>,
@@ -267,6 +275,8 @@ impl OverallStatus {
     pub fn status(&self) -> Status {
         match self.state {
             _ if self.is_paused() => Status::Paused,
+            // Heavy loss causes short outages, which are no problem of their own.
+            State::Slow if self.is_lossy => Status::Lossy,
             State::Up | State::Slow if self.is_unstable() => Status::Unstable,
             State::Up => Status::Up,
             State::Slow => Status::Slow,
@@ -295,6 +305,8 @@ impl RowStatus {
             state: self.state,
             since: self.since,
             flapping: self.flapping,
+            is_lossy: self.is_lossy,
+            own_loss: self.own_loss,
             has_wrong_answers: self.wrong_answers.is_some(),
             is_excused: self.is_excused,
             is_failing: self.is_failing,

@@ -5,6 +5,7 @@ mod certainty;
 mod excuses;
 mod gaps;
 mod live_target;
+mod loss;
 mod lost_sites;
 mod missed_turn;
 mod partial_outage;
@@ -19,6 +20,7 @@ use crate::fleet::FORGOTTEN;
 use crate::manager::evaluate::fleet_timelines::take_due;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{IndexRange, TargetNo};
+use crate::manager::gate::loss::LossAlert;
 use crate::manager::silences::Muted;
 use crate::model::alert::{Condition, TimedCondition};
 use crate::model::maintenance::Span;
@@ -127,6 +129,10 @@ impl Targets {
             let Some(target) = find(name) else { continue };
             self.targets[target].steadiness.clone_from(steadiness);
         }
+        for (name, alert) in &saved.loss_alerts {
+            let Some(target) = find(name) else { continue };
+            self.targets[target].loss = *alert;
+        }
         for (name, loss) in &saved.site_losses {
             let Some(target) = find(name) else { continue };
             self.targets[target].lost_site(&loss.agent).latest = Some(loss.clone());
@@ -204,6 +210,9 @@ impl Targets {
             let name = &target.name;
             if target.steadiness.recorded_until.is_some() || target.steadiness.has_problem() {
                 saved.target_repeats.push((name.clone(), target.steadiness.clone()));
+            }
+            if target.loss != LossAlert::default() {
+                saved.loss_alerts.push((name.clone(), target.loss));
             }
             for (agent, site) in &target.partial_outage.sites.by_agent {
                 saved.site_losses.extend(site.latest.clone().map(|loss| (name.clone(), loss)));

@@ -99,14 +99,14 @@ fn a_target_that_wavers_around_its_limit_is_one_problem_and_can_still_go_down() 
 }
 
 #[test]
-fn packet_loss_makes_a_target_slow_if_the_fleet_file_says_so() {
+fn packet_loss_makes_a_tcp_target_lossy_if_the_fleet_file_says_so() {
     for (loss, expected) in [
         (None, vec![]),
         (
             Some(10),
             vec![
-                "web slow from a: 1.0ms, packets lost in 20% of connections",
-                "web up from a after 20m30s slow",
+                "web lossy from a: 21% packet loss (14 of the last 66 connections)",
+                "web up from a after 19m40s lossy",
             ],
         ),
     ] {

@@ -305,7 +305,7 @@ fn is_switched_off(change: &Change, snapshot: &Snapshot) -> bool {
 fn reword(change: &Change, snapshot: &Snapshot) -> Option<String> {
     let Change { subject, was, is, .. } = change;
     let has_other_word = [was.condition, is.condition].into_iter().any(|condition| {
-        condition != Condition::Fine
+        !matches!(condition, Condition::Fine | Condition::Lossy)
             && condition.plain_name(subject) != condition.display_name(subject)
     });
     // The log's line about a target that goes down has the reason, and only that word.

@@ -19,7 +19,7 @@ use crate::manager::view::locations::{
     StateClass, certificate_remarks, class, current_latency, describe_missing_agents,
     has_certificate_warning, reason, remarks,
 };
-use crate::manager::wording::{describe_observers, describe_slow_criteria};
+use crate::manager::wording::describe_observers;
 use crate::model::stats::charts::Series;
 use crate::model::stats::percent;
 use crate::model::wording::{RunResult, SILENCED, Status};
@@ -97,11 +97,9 @@ pub fn own_notes(view: &View, status: &TargetStatus<'_>) -> Vec<String> {
     // The state of a job that is waiting says all that its error does.
     let reason = reason(status).filter(|_| status.status() != Status::Waiting);
     let mut parts = Vec::from_iter(reason.map(|text| truncate(&text, TEXT_LEN_MAX).to_string()));
-    if status.state == State::Slow {
-        let rules = operator.fleet.rules_of(operator.config(target));
-        parts.extend(describe_slow_criteria(&rules, status.loss, |limit: Duration| {
-            format!("{} ms", format_ms(Some(limit.as_micros() as u64)))
-        }));
+    if status.state == State::Slow && !status.is_lossy {
+        let limit = operator.fleet.rules_of(operator.config(target)).slow;
+        parts.extend(limit.map(|it| format!("over {} ms", format_ms(Some(it.as_micros() as u64)))));
     }
     parts.extend(remarks(status, &view.agents, view.now, &view.zone));
     parts

@@ -10,6 +10,7 @@ use std::collections::{HashMap, HashSet};
 use crate::base::keyword::words;
 use crate::fleet::{Fleet, Selection};
 use crate::manager::board::{AlertSource, BoardView, Visibility, visible_problem};
+use crate::manager::gate::Rule;
 use crate::manager::gate::Verdict;
 use crate::model::Name;
 use crate::model::alert::{Condition, Subject, Urgency};
@@ -130,6 +131,12 @@ fn possible_kinds(subject: &Subject) -> &'static [Kind] {
     }
 }
 
+/// Returns whether a target is lossy only because a dependency is, or may be.
+fn is_loss_explained(verdict: Verdict) -> bool {
+    let hold = verdict.loss_warning().and_then(|warning| warning.hold);
+    hold.is_some_and(|hold| matches!(hold.rule(), Rule::Dependency | Rule::Uncertain))
+}
+
 /// Returns the problem that `verdict` finds, or `None` if there is none. If the subject's condition is
 /// not known, that is its worst possible one.
 fn kind_of(view: &BoardView<'_>, subject: &Subject, verdict: Verdict) -> Option<Kind> {
@@ -140,7 +147,8 @@ fn kind_of(view: &BoardView<'_>, subject: &Subject, verdict: Verdict) -> Option<
         (_, Condition::Fine | Condition::Gone) => return None,
         (Subject::Agent(_), Condition::Flapping) => Kind::SiteUnsteady,
         _ if verdict.notice().is_some() => Kind::TargetUnsteady,
-        (Subject::Target(_), Condition::Slow) => Kind::TargetSlow,
+        (_, Condition::Lossy) if is_loss_explained(verdict) => return None,
+        (Subject::Target(_), Condition::Slow | Condition::Lossy) => Kind::TargetSlow,
         (Subject::Agent(name), Condition::Trouble) => {
             let agent = view.board.agents.find(name)?;
             match visible_problem(view.board, agent, &Selection::default()) {

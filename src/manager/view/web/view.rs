@@ -658,6 +658,8 @@ fn anonymous_row(row: RowStatus, target: &Name) -> RowStatus {
         why: None,
         text: Box::default(),
         loss: row.loss,
+        own_loss: row.own_loss,
+        is_lossy: row.is_lossy,
         recent: row.recent,
         certificate: None,
         last_run: row.last_run,

@@ -14,6 +14,7 @@ use std::time::Duration;
 use super::absent_votes::{AlertTimeline, has_improved};
 use super::certainty::Round;
 use super::gaps::Gaps;
+use super::loss;
 use super::lost_sites::LostSite;
 use super::partial_outage::{PARTIAL_OUTAGE_DELAY, PartialOutage};
 use crate::manager::board::announced::Announced;
@@ -22,6 +23,7 @@ use crate::manager::board::rows::{Rows, latest_result};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
+use crate::manager::gate::loss::LossAlert;
 use crate::manager::gate::target::{FastAgain, NewState, hold_change};
 use crate::manager::gate::unsteady::Steadiness;
 use crate::manager::gate::{Facts, Hold, Rule};
@@ -59,6 +61,7 @@ pub struct LiveTarget {
     /// The dependency that this rule waits for, if any.
     pub awaited: Option<Name>,
     pub steadiness: Steadiness,
+    pub loss: LossAlert,
     /// The most recent finished outages, in the order in which the manager learned of them.
     pub outages: FinishedOutages,
     /// The same for its failures together with a dependency, which are news only to some receivers.
@@ -76,7 +79,7 @@ pub struct LiveTarget {
 }
 
 times!(LiveTarget: announced, certificate, partial_outage, unmuted_at, lost_at, visible_at,
-    held_since, hold, steadiness, outages, shared_outages, gaps, before_edit, vote_expires_at;
+    held_since, hold, steadiness, loss, outages, shared_outages, gaps, before_edit, vote_expires_at;
     name, muted, timer_at, is_edited, has_lapsed_certificate, awaited);
 
 /// The outcome of evaluating a target.
@@ -150,6 +153,7 @@ impl LiveTarget {
         self.steadiness.outage_after = rows.any_row(target).outage_after;
         self.steadiness.only_wrong_after = rows.only_wrong_after(target);
         let steadiness = self.steadiness.clone();
+        let loss = self.loss;
         let excluded = |span| muted.excluded(rows.name_and_group(target), span);
         let has_new_gaps = self.gaps.update(timeline, rows.delivered(target), excluded, now);
 
@@ -171,6 +175,7 @@ impl LiveTarget {
         changes.extend(self.announce_previous_recovery(timeline));
 
         let condition = self.current_condition(timeline).filter(|_| unfinished.is_none());
+        let condition = condition.map(|is| loss::refine(rows, target, is));
         let condition =
             condition.map(|is| self.unless_unconfirmed(rows, target, is, expired_at, now));
         self.update_hold(timeline, target, condition, unfinished.is_some(), round);
@@ -184,6 +189,7 @@ impl LiveTarget {
         self.follow_wrong_answers(target, round);
         let server_quiet_at = self.follow_broken_server(target, round);
         self.follow_repeats(timeline, last_outage_no, now);
+        self.follow_loss(rows, target, now);
         if let Some(is) = self.announced.0 {
             let subject = Subject::Target(self.name.clone());
             let was_open_since = steadiness.warned_since();
@@ -192,12 +198,16 @@ impl LiveTarget {
         self.is_edited &= changes.is_empty();
         changes.iter_mut().for_each(|change| self.extend_across_pauses(change));
 
+        let loss_quiet_at = self.loss.quiet_at().filter(|at| now < *at);
         let repeat_at = self.steadiness.next_change_at(self.down_since(timeline), now);
         Evaluation {
             changes,
-            is_unsaved: has_new_gaps || self.steadiness != steadiness,
+            is_unsaved: has_new_gaps || self.steadiness != steadiness || self.loss != loss,
             is_unsettled: !pending.is_empty() || self.hold.is_some(),
-            timer_at: held_until.into_iter().chain(repeat_at).chain(server_quiet_at).min(),
+            timer_at: [held_until, repeat_at, server_quiet_at, loss_quiet_at]
+                .into_iter()
+                .flatten()
+                .min(),
         }
     }
 
@@ -327,9 +337,9 @@ impl LiveTarget {
     ) -> TimedCondition {
         let Some(was) = self.announced.0 else { return is };
         let problem = match (was.condition, is.condition) {
-            (Condition::Down, Condition::Fine | Condition::Slow) => State::Down,
-            (Condition::Slow, Condition::Fine) => State::Slow,
-            (Condition::Gone, Condition::Fine | Condition::Slow) => {
+            (Condition::Down, Condition::Fine | Condition::Slow | Condition::Lossy) => State::Down,
+            (Condition::Slow | Condition::Lossy, Condition::Fine) => State::Slow,
+            (Condition::Gone, Condition::Fine | Condition::Slow | Condition::Lossy) => {
                 return if has_improved(rows, target, State::Down, was.since) { is } else { was };
             }
             _ => return is,

@@ -34,6 +34,7 @@ impl LiveTarget {
         self.held_since = None;
         self.hold = None;
         self.steadiness = Steadiness::default();
+        self.loss = Default::default();
         self.lost_at = None;
     }
 
