@@ -225,7 +225,7 @@ fn the_page_shows_current_states_and_live_changes() {
     get_until(http, "/target/t1?range=1h", &[], "<span>still down, refused</span>")
         .status(200)
         .has("t1 is down")
-        .has("Median latency by agent, last 1h")
+        .has("Latency and packet loss: ")
         .has("<th scope=\"row\" class=\"marker\">From attic</th>");
     get(http, "/target/none").status(404);
     let badge = get(http, "/badge/t1.svg");

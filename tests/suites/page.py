@@ -2,12 +2,14 @@
 
     python3 tests/suites/page.py PROGRAM_DIR AXE_SCRIPT [SCREENSHOT_DIR]
 
-All programs are real. Only the history is invented: 80 hours with an outage and a gap. The tests check that the page
+All programs are real. Only the history is invented: 80 hours with an outage and a gap, and 40 days with
+two lossy ones. The tests check that the page
 
 - names what is down, and uses the same class names in its style and its markup,
 - loads nothing from other servers, and follows its own security policy,
 - shows what a reload would, through failures, edits and restarts (TCPMON_SEED chooses others),
 - moves nothing meanwhile, and keeps the focus, a selection and a click,
+- draws loss and spread, and leads from the worst target to the days of its loss,
 - shows names with markup as text, also in live updates,
 - says when it loses the manager, and connects again,
 - fits into widths from 360 to 1920 pixels, and works without its script,
@@ -38,6 +40,7 @@ GROUP_TOKEN = "token-of-the-shop"
 TAB = "\ue004"
 ENTER = "\ue007"
 BACKSPACE = "\ue003"
+DAY_MS = 86_400_000
 LOG_NUMBERS = itertools.count()
 
 
@@ -269,31 +272,56 @@ def record(fields):
     return f'{text},"c":"{checksum:08x}"}}\n'
 
 
-def write_history(manager, port):
-    """Writes 80 hours of results, one a minute, with an outage, a gap of six hours, and slow nights."""
-    dice, history = random.Random(7), manager / "history" / "00000000000000aa"
+def write_history(data, agent, records):
+    """Stores `records` as one run of an agent."""
+    number = f"{zlib.crc32(agent.encode()):016x}"
+    history = data / "history" / number
     history.mkdir(parents=True)
-    (history / "agent").write_text("attic\n")
-    lines = [record({"base": "00000000000000bb", "agent": "00000000000000aa", "order": 1, "last": 0, "stored": 0, "summarised": 0, "dropped": 0})]
-    now, seq = int(time.time() * 1000), 0
+    (history / "agent").write_text(agent + "\n")
+    seq = 0
+    while segment := list(itertools.islice(records, 5000)):
+        lines = [{"base": number, "agent": number, "order": 1, "last": seq, "stored": seq, "summarised": 0, "dropped": 0}]
+        lines += [{"seq": seq + index} | fields for index, fields in enumerate(segment, 1)]
+        (history / f"00000001-{number}-{seq + 1:020}.jsonl").write_text("".join(map(record, lines)))
+        seq += len(segment)
+
+
+def connections(port):
+    """Yields 80 hours of results, one a minute, with an outage, a gap of six hours, and slow nights."""
+    dice, now = random.Random(7), int(time.time() * 1000)
     for target in ("web", "db"):
-        seq += 1
-        begin = {"seq": seq, "at": now - 80 * 3_600_000, "event": "began", "target": target}
-        lines.append(record(begin | {"address": f"127.0.0.1:{port}", "interval_ms": 60_000}))
+        yield {"at": now - 80 * 3_600_000, "event": "began", "target": target, "address": f"127.0.0.1:{port}", "interval_ms": 60_000}
     for minute in range(80 * 60, 60, -1):
         hour = minute / 60
         if 30 < hour < 36:
             continue
         for target in ("web", "db"):
-            seq += 1
             base = 12_000 if target == "web" else 900
             us = int(base * (1.6 if hour % 24 < 6 else 1.0) * dice.lognormvariate(0, 0.35))
             down = target == "db" and 50 < hour < 52.5 or dice.random() < 0.0005
-            fields = {"seq": seq, "at": now - minute * 60_000, "target": target, "ok": not down, "us": us}
+            fields = {"at": now - minute * 60_000, "target": target, "ok": not down, "us": us}
             if down:
                 fields |= {"why": "timeout", "text": f"connect to 127.0.0.1:{port}: timed out after 1s"}
-            lines.append(record(fields))
-    (history / f"00000001-00000000000000bb-{1:020}.jsonl").write_text("".join(lines))
+            yield fields
+
+
+def pings(agent, today):
+    """Yields 40 days of pings, one a minute. Three weeks ago, Prague lost 3 % of those to `vpn` for two days."""
+    dice, start = random.Random(agent), today - 40 * DAY_MS
+    next_loss = start
+    for at in range(start, int(time.time() * 1000), 60_000):
+        day, hour = (at - start) // DAY_MS, at // 3_600_000 % 24
+        is_bad = agent == "prague" and day in (18, 19)
+        queue_us = dice.expovariate(1 / (9000 if is_bad else 2500 if 17 <= hour < 22 else 800))
+        us = int((11_000 if agent == "prague" else 27_000) + queue_us)
+        fields = {"at": at, "target": "vpn", "ok": True, "us": us, "first_byte_us": us}
+        if (day, hour) == (30, 9):
+            fields = {"at": at, "target": "vpn", "ok": False, "us": 3_000_000, "why": "timeout", "text": "ping: no answer within 3s", "tries": 2}
+        elif at >= next_loss:
+            next_loss = at + dice.randrange(12, 53) * 60_000
+            if is_bad or dice.random() < 0.003:
+                fields["tries"] = 2
+        yield fields
 
 
 def start_programs():
@@ -318,7 +346,7 @@ def start_programs():
         "page": {"title": "Example & Co. <status>", "note": "Questions: noc@example.org", "hide": ["far"]},
     }
     (DIR / "fleet.json").write_text(json.dumps(fleet))
-    write_history(DIR / "manager", flaky_at.rsplit(":", 1)[1])
+    write_history(DIR / "manager", "attic", connections(flaky_at.rsplit(":", 1)[1]))
     command = [RELEASE / "tcpmon-manager", "serve", "--config", DIR / "fleet.json", "--data", DIR / "manager"]
     manager = start(*command, "--http", "127.0.0.1:0")
     return value_after(manager, "http on "), (flaky, flaky_at), command, manager
@@ -375,6 +403,75 @@ def test_layout(browser, base, source):
         paints += until("the page is drawn", lambda: browser.js(painted))
     # This takes less than 200 ms on an idle machine.
     check("the page is drawn within 3 s, median of five", sorted(paints)[2] < 3000, paints)
+
+
+def start_pinged(today):
+    """Starts a manager whose two sites have pinged `vpn` for 40 days, and returns it with its address."""
+    agents = []
+    for name in ("lisbon", "prague"):
+        agent = start(RELEASE / "tcpmon-agent", "--listen", "127.0.0.1:0", "--name", name, "--data", DIR / name)
+        agents.append({"name": name, "address": value_after(agent, "listening on ")})
+        write_history(DIR / "pinged", name, pings(name, today))
+    targets = [{"name": name, "address": f"ping://127.0.0.{number}", "agents": ["lisbon", "prague"], "down_when": "any"}
+               for number, name in enumerate(("gateway", "vpn"), 1)]
+    (DIR / "pinged.json").write_text(json.dumps({"agents": agents, "defaults": {"interval": "1m"}, "targets": targets}))
+    manager = start(RELEASE / "tcpmon-manager", "serve", "--config", DIR / "pinged.json", "--data", DIR / "pinged", "--http", "127.0.0.1:0")
+    base = value_after(manager, "http on ")
+    until("the history is archived", lambda: len(list((DIR / "pinged").glob("archive/*/*.jsonl"))) >= 2 * 39 and answers(f"http://{base}/readyz"))
+    return manager, base
+
+
+def test_chart(browser, source):
+    """Goes from the list of the worst targets to the two days on which one of them lost packets."""
+    today = int(time.time() * 1000) // DAY_MS * DAY_MS
+    manager, base = start_pinged(today)
+    lossy_from = today - 22 * DAY_MS
+    follow = lambda css: browser.go(browser.js("return document.querySelector(arguments[0]).href", css))
+    loss_percent = lambda: float(re.search(r"([\d.]+)% loss", browser.text(".chart-figures"))[1])
+
+    browser.looks(1280, "light")
+    browser.go(f"http://{base}/?by=day")
+    follow(".sort-links [href*=uptime]")
+    check("the list by uptime begins with the worst", browser.text("tbody a") == "vpn", browser.rows())
+    bars = browser.js("return document.querySelector('#t-vpn svg').getAttribute('aria-label')")
+    check("the two lossy days and that of the outage are marked", bars.startswith("3 days with"), bars)
+    browser.shot("worst")
+
+    for query, name in (("range=30d", "agents"), ("range=30d&agent=prague", "agent")):
+        for width, scheme in ((360, "light"), (360, "dark"), (1280, "dark"), (1280, "light")):
+            browser.looks(width, scheme)
+            browser.go(f"http://{base}/target/vpn?{query}")
+            wide = browser.js("return document.documentElement.scrollWidth-document.documentElement.clientWidth")
+            found = axe_violations(browser, source)
+            check(f"chart of {name}: fits into {width} pixels, and axe finds no fault, {scheme}", wide <= 0 and not found, (wide, found))
+            browser.shot(f"chart-{name}-{width}-{scheme}")
+    check("the month has its outage", "1 h" in browser.text("#outages li"), browser.text("#outages"))
+
+    for _ in range(2):
+        point = browser.js("""const zoom = document.querySelector('.zoom'), {left, top, width} = zoom.getBoundingClientRect();
+            const buckets = document.querySelector('[data-readings]').dataset.readings.split(',').length;
+            return {x: left + width * (arguments[0] - zoom.dataset.from) / zoom.dataset.step / buckets, y: top + 90}""", lossy_from + DAY_MS)
+        browser.mouse("mouseMoved", point)
+        reading = browser.js("return document.querySelector('[data-readings]').dataset.shown")
+        check("the pointer shows the figures below it", re.search(r"UTC: median \d+ ms", reading), reading)
+        before = browser.js("return location.href")
+        browser.mouse("mousePressed", point)
+        browser.mouse("mouseReleased", point)
+        until("a click narrows the chart", lambda: browser.js("return document.readyState === 'complete' && location.href") not in (before, False))
+    browser.mouse("mouseMoved", {"x": 0, "y": 0})
+    check("two clicks lead to the lossy days", 1.5 < loss_percent() < 4, browser.text("#chart"))
+    check("those have no outage", "None in this period" in browser.text("#outages"), browser.text("#outages"))
+    browser.shot("chart-narrowed")
+    for _ in range(2):
+        follow("[rel=prev]")
+    check("the days before them have no loss", loss_percent() < 0.2, browser.text("#chart"))
+    follow("#outages p a")
+    check("a link leads to all outages", "1 h" in browser.text("#outages li"), browser.text("#outages"))
+    check("no link leads beyond the history", browser.js("return !document.querySelector('[rel=prev], [rel=next]')"))
+    browser.go(f"http://{base}/report?since=30d&target=vpn")
+    check("the report on the target has its chart", "prague median" in browser.text(".chart-figures"), browser.text("figure"))
+    browser.shot("chart-report")
+    manager.kill()
 
 
 def test_phone_layout(browser, base):
@@ -587,7 +684,7 @@ const describe = (page) => {
     const body = page.body.cloneNode(true);
     const all = (css) => [...body.querySelectorAll(css)];
     for (const it of all('script, .live, svg')) it.remove();
-    for (const it of all('.latency, .p50, .p95, .month, .tiles strong, .tiles small')) it.replaceChildren();
+    for (const it of all('.latency, .p50, .p95, .month, .tiles strong, .tiles small, .chart-figures, .colour-key')) it.replaceChildren();
     for (const it of all('details')) it.open = false;
     const rows = all('.targets tbody tr, .site').map(row => row.closest('.card > details')?.firstChild.id + row.outerHTML);
     for (const it of all('.targets, .site, .healthy, .sites details')) it.remove();
@@ -742,10 +839,11 @@ def test_unfolding(browser):
     browser.go(f"http://{scene.base}/")
     check("healthy groups are folded", not is_shown("t0") and not is_shown("t1"))
     browser.js("document.querySelector('footer a').focus()")
-    fail("t0")
-    check("a group stays folded above the focus", not is_shown("t0"))
+    fail("t8")
+    check("a group stays folded above the focus", not is_shown("t8"))
     browser.js("document.activeElement.blur()")
-    shows("it unfolds when the user has left", lambda: is_shown("t0"), True)
+    shows("it unfolds when the user has left", lambda: is_shown("t8"), True)
+    check("its failing row comes first", browser.text("#g-shop ~ table tbody a") == "t8", browser.text("#g-shop ~ table tbody a"))
     check("the healthy group stays folded", not is_shown("t1"))
     browser.js("document.querySelector('#g-shop').click()")
     fail("t2")
@@ -755,17 +853,36 @@ def test_unfolding(browser):
     check("the healthy targets of a failing group are folded", not is_shown("t4"))
     fail("t4")
     check("a failure among them is unfolded", is_shown("t4"))
+
+    browser.js("document.querySelector('.problem a[href$=t4]').focus()")
+    scene.toggle("t4")
+    until("the banner has dropped t4", lambda: "t4" not in browser.text("#verdict"))
+    check("the focus goes to a neighbour of a link that is gone", browser.js("return document.activeElement.matches('.problem a')"))
+    browser.js("document.querySelector('[data-state=down]').click()")
+    shows("a few failures can be listed too", lambda: sorted(browser.rows()), ["t2", "t8"])
+
+    browser.go(f"http://{scene.base}/?sort=latency")
+    order = "return [...document.querySelectorAll('tbody tr')].map(row => row.id)"
+    before = browser.js(order)
+    wait_for_updates(browser)
+    check("an open list of the worst keeps its order", browser.js(order) == before)
+    browser.js("location.hash = arguments[0]", before[10])
+    gap = browser.js("return document.querySelector(':target').getBoundingClientRect().top - document.querySelector('.headings').getBoundingClientRect().bottom")
+    check("the filter bar doesn't cover a linked row", gap >= 0, gap)
     scene.stop()
+    until("the page is stale", lambda: browser.text(".live").startswith("Not live"))
+    check("that is in sight on a scrolled page", browser.js("return scrollY > 100 && document.querySelector('.live').getBoundingClientRect().top >= 0"))
 
 
 def test_failed_silence(browser):
     scene = Scene("failed", {"web": None}, "--http-token-file", "TOKEN")
     browser.go(f"http://any:{TOKEN}@{scene.base}/target/web")
     scene.stop()
-    browser.js("document.querySelector('[data-for]').click()")
+    waiting = browser.js("document.querySelector('[data-for]').click(); return document.querySelector('#silence-outcome').textContent")
+    check("a button says that it is waiting", waiting == "Sending…", waiting)
     until("the page is stale", lambda: browser.text(".live").startswith("Not live"))
     outcome = lambda: browser.text("#silence-outcome")
-    check("a failed request is reported while the manager is away", outcome() == "Not done: Failed to fetch", outcome())
+    check("a failed request is reported while the manager is away", outcome() == "Not done: can't reach the manager", outcome())
     scene.start()
     shows("the report goes when the manager is back", outcome, "")
     scene.stop()
@@ -945,7 +1062,7 @@ def test_silence(browser, base, manager):
     manager.kill()
     manager.wait()
     offline = {"latency": 0, "downloadThroughput": -1, "uploadThroughput": -1}
-    for is_offline, answer in ((False, "Not done: HTTP 502"), (True, "Not done: Failed to fetch")):
+    for is_offline, answer in ((False, "Not done: HTTP 502"), (True, "Not done: can't reach the manager")):
         browser.tool("Network.emulateNetworkConditions", offline=is_offline, **offline)
         browser.js(click, "1h")
         check(f"without its manager, the page says {answer!r}", until("it answers", lambda: said() == answer), said())
@@ -976,6 +1093,7 @@ def main():
     test_changes(browser, base, flaky)
     test_without_script(browser, base)
     test_log_and_requests(browser, base)
+    test_chart(browser, AXE.read_text())
     test_hostile_names(browser)
     test_open_page(browser)
     second, second_manager = start_second(command)

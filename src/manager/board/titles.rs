@@ -3,7 +3,7 @@
 use crate::base::text::list_if_any;
 use crate::fleet::{BUILT_IN, Fleet, Selection};
 use crate::manager::board::MAX_LISTED_NAMES;
-use crate::model::alert::Subject;
+use crate::model::alert::{EventGroup, Subject};
 use crate::model::maintenance::TargetAndGroup;
 use crate::model::wording::MANAGERS_SITE;
 use crate::model::{ByName, Name};
@@ -16,6 +16,8 @@ pub struct Titles {
     sites: ByName<Vec<(Name, Option<String>)>>,
     /// The title or name of each group that has agents.
     groups: ByName<String>,
+    /// Each group that has targets.
+    target_groups: ByName<EventGroup>,
 }
 
 impl Titles {
@@ -23,6 +25,10 @@ impl Titles {
         let mut titles = Titles::default();
         for target in &fleet.targets {
             titles.targets.extend(target.title.clone().map(|title| (target.name.clone(), title)));
+            if let Some(group) = &target.group {
+                let new = || EventGroup { title: fleet.title_of(group), size: 0 };
+                titles.target_groups.entry(group.clone()).or_insert_with(new).size += 1;
+            }
         }
         for group in &fleet.groups {
             if !group.agents.is_empty() {
@@ -70,6 +76,11 @@ impl<'a> Names<'a> {
         let label = titles.or_name(target.as_str());
         let is_named = label.contains(site.as_str()) || label.starts_with(group?.as_str());
         (self.audience.has_group(group?) && !is_named).then_some(site)
+    }
+
+    /// Returns a target's group, if the audience has all of that.
+    pub fn group(self, (_, group): TargetAndGroup<'_>) -> Option<EventGroup> {
+        self.titles?.target_groups.get(group.filter(|it| self.audience.has_group(it))?).cloned()
     }
 
     /// Returns the title of an agent's site. That of the built-in agent always has one, because nobody

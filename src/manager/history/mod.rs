@@ -1,7 +1,7 @@
 //! Queries over the past, for reports, the status page, badges and metrics.
 //!
 //! ```text
-//! records, archive, older files ─► window ─► report, trends, year, past_outages
+//! records, archive, older files ─► window ─► report, trends, chart_data, past_outages
 //! ```
 //!
 //! A query describes its period in a [`scope::Scope`], and gets a [`window::HistoryWindow`]. Only that
@@ -9,6 +9,7 @@
 
 mod archive;
 pub mod archiver;
+pub mod chart_data;
 mod line_stats;
 mod lost_targets;
 pub mod past_outages;
@@ -23,4 +24,3 @@ mod statistics;
 pub mod trends;
 pub mod uptime;
 pub mod window;
-pub mod year;

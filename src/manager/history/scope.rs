@@ -21,6 +21,9 @@ use crate::model::{ByName, Id, Name, Wall};
 /// agent could exhaust memory.
 pub(super) const CHANGES_MAX: usize = 1_000;
 
+/// The most targets for which searching a day of the archive is faster than reading all of a large one.
+const NARROW_MAX: usize = 50;
+
 /// The parameters for replaying histories: the time window to cover, and each target's settings.
 #[derive(Default)]
 pub struct Scope {
@@ -44,6 +47,10 @@ pub struct Scope {
     pub detailed_site: Option<Name>,
     /// The charts of each line's quality that are wanted.
     pub(super) line_charts: Vec<ChartSize>,
+    /// The length of the buckets in which a chart wants the statistics of probes.
+    pub(super) bucket_ms: Option<u64>,
+    /// Whether there are so few `targets` that the archive is searched for their rows, and not read whole.
+    pub(super) is_narrow: bool,
     /// The period whose statistics must be finer than the archive's, as long as it has records.
     pub(super) detailed: Option<Span>,
     /// The records after these positions are replayed, even if they are archived or later than `read`.
@@ -94,6 +101,29 @@ impl Scope {
         let settled_at = window.until.after(scope.catalogue.lookback(window.from));
         scope.read.until = settled_at.min(now).max(window.until);
         Ok(scope)
+    }
+
+    /// Leaves out all targets but the `wanted` ones. If their outages are needed, it also keeps the
+    /// targets that can excuse those: the anchors of the agents, and all dependencies.
+    pub(super) fn narrow_to(&mut self, mut wanted: Vec<Name>, needs_outages: bool) {
+        let catalogue = &self.catalogue;
+        if needs_outages {
+            let targets = wanted.iter().filter_map(|label| catalogue.get(label));
+            let agents = targets.flat_map(|target| catalogue.candidate_agents(target));
+            let agents = BTreeSet::from_iter(agents.chain(self.agents.iter().flatten()));
+            let anchors = agents.into_iter().flat_map(|agent| catalogue.anchors(agent));
+            wanted.extend(anchors.flat_map(|(_, anchors)| anchors).cloned());
+        }
+        let mut kept = BTreeSet::new();
+        while let Some(label) = wanted.pop() {
+            let target = catalogue.get(&label).filter(|_| needs_outages);
+            if kept.insert(label) {
+                let parents = target.into_iter().flat_map(|target| catalogue.dependencies(target));
+                wanted.extend(parents.map(|(parent, _)| parent.clone()));
+            }
+        }
+        self.targets.retain(|label, _| kept.contains(label));
+        self.is_narrow = self.targets.len() <= NARROW_MAX;
     }
 
     /// Returns the row of `target`, or `None` if the target is not in this scope.

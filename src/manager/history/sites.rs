@@ -15,7 +15,8 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Name, Wall, millis};
 
-/// The periods that the chart of a line marks.
+/// The periods that a chart marks.
+#[derive(Default)]
 pub struct Bands {
     pub outages: Vec<Span>,
     pub degraded: Vec<Span>,

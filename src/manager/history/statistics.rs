@@ -2,11 +2,9 @@
 
 use crate::model::Wall;
 use crate::model::maintenance::Span;
+use crate::model::stats::buckets::{Bucket, Buckets};
 use crate::model::stats::charts::{Charts, Probes};
-use crate::model::stats::year::DailyMedians;
 use crate::model::stats::{Histogram, Ratio, ResultAccumulator};
-
-const QUARTER_HOUR_MS: usize = 900_000;
 
 /// Statistics that can be built from sums of results as well as from single ones.
 pub trait Statistics: ResultAccumulator {
@@ -22,9 +20,9 @@ impl Statistics for ProbeCounts {
     }
 }
 
-impl Statistics for DailyMedians {
+impl Statistics for Buckets {
     fn add_sum(&mut self, span: Span, counts: &ProbeCounts, _now: Wall) {
-        self.add_latencies(span.from, &counts.latencies);
+        self.add_counts(span, counts.bucket(), &counts.latencies);
     }
 }
 
@@ -32,13 +30,7 @@ impl Statistics for Charts {
     const IS_HOURLY: bool = true;
 
     fn add_sum(&mut self, span: Span, counts: &ProbeCounts, now: Wall) {
-        let probes = Probes { probes: counts.probes as u32, lost: counts.failed() as u32 };
-        self.add_probes(span.from, now, probes);
-        let Some(us) = counts.latencies.quantile(0.5) else { return };
-        // One latency for each quarter of an hour, which is a bar in the chart of the last day.
-        for at in (span.from.0..span.until.0).step_by(QUARTER_HOUR_MS).take(4) {
-            self.add_latency(Wall(at), now, us);
-        }
+        self.add_counts(span, now, counts.bucket(), &counts.latencies);
     }
 }
 
@@ -70,7 +62,7 @@ impl ResultAccumulator for ProbeCounts {
         }
     }
 
-    fn add_loss(&mut self, loss: Ratio) {
+    fn add_loss(&mut self, _at: Wall, _now: Wall, loss: Ratio) {
         self.loss = [self.loss, loss].into_iter().sum();
     }
 
@@ -86,7 +78,13 @@ impl ProbeCounts {
         self.outage_failures += other.outage_failures;
         self.latencies.merge(&other.latencies);
         self.untimed += other.untimed;
-        self.add_loss(other.loss);
+        self.loss = [self.loss, other.loss].into_iter().sum();
+    }
+
+    /// Returns the counts without the latencies.
+    fn bucket(&self) -> Bucket {
+        let probes = Probes { probes: self.probes as u32, lost: self.failed() as u32 };
+        Bucket { probes, loss: self.loss, spread: None }
     }
 
     pub fn succeeded(&self) -> u64 {

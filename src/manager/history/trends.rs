@@ -15,8 +15,7 @@ use std::time::Duration;
 use super::archiver::{self, Duties};
 use super::scope::{CHANGES_MAX, Scope};
 use super::uptime::Uptime;
-use super::window::HistoryWindow;
-use super::year::YearCache;
+use super::window::{HistoryWindow, oldest};
 use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::fleet::{Fleet, Matcher, Selection};
@@ -69,6 +68,16 @@ pub struct TrendData {
     pub counters: Counters,
     /// The number of missing records, counted from gaps in the sequence numbers.
     pub missing: u64,
+    /// The earliest time of which anything was stored when `past` was read.
+    pub oldest: Wall,
+}
+
+impl TrendData {
+    /// Returns when a history may have begun that is known `since` that time. It can only be older if it
+    /// fills the time in memory.
+    pub fn extended(&self, since: Wall) -> Wall {
+        if since.since(self.past.scope.window.from) < DAY { self.oldest.min(since) } else { since }
+    }
 }
 
 /// The probe counters that are exported as metrics.
@@ -118,7 +127,6 @@ impl<T> Cached<T> {
 pub struct Trends {
     sums: Mutex<TrendData>,
     reader: Mutex<HistoryReader>,
-    pub year: YearCache,
 }
 
 impl Trends {
@@ -258,11 +266,11 @@ impl HistoryReader {
         let mut missing = 0;
         let counted = trends.lock_data().counters.counted.clone();
         let detailed =
-            Span { from: Wall(Series::LastDay.begins(now).0 / HOUR_MS * HOUR_MS), ..window };
+            Span { from: Wall(Series::Quarters.begins(now).0 / HOUR_MS * HOUR_MS), ..window };
         let scope = Scope {
             detailed: Some(detailed),
             counted: Some(counted.clone()),
-            line_charts: Series::CHARTS.map(Series::size).into(),
+            line_charts: Series::ALL.map(Series::size).into(),
             ..Scope::new(window, &fleet, CHANGES_MAX)?
         };
         let mut history =
@@ -278,7 +286,9 @@ impl HistoryReader {
                 }
             })?;
         history.update_timelines(now);
+        let oldest = oldest(core.data(), &history.scope.catalogue).unwrap_or(now);
         let mut trend_data = trends.lock_data();
+        trend_data.oldest = oldest;
         trend_data.past = history;
         trend_data.missing = missing;
         trend_data.is_complete = true;
@@ -461,7 +471,7 @@ mod tests {
         assert_eq!(all, [Probes { probes: 2, lost: 1 }]);
         for series in [Series::Hours, Series::Days] {
             let mut total = Bar::default();
-            for bar in sums.past.bars(&web, None, series, NOW, &Selection::default()) {
+            for bar in sums.past.bars(&web, None, series.grid(NOW), NOW, &Selection::default()) {
                 total.merge(&bar);
             }
             assert_eq!(total.probes, all[0], "{series:?}");

@@ -1,15 +1,13 @@
-//! The axes that the charts of targets and of sites share.
+//! The axes of a [chart](super::chart).
 //!
 //! A plot is stretched to the width of the page. One horizontal unit is one time bucket, and one
 //! vertical unit is one pixel.
-
-use std::time::Duration;
 
 use crate::base::html::{Html, html};
 use crate::base::time_zone::{LocalTime, Zone};
 use crate::model::Wall;
 use crate::model::maintenance::Span;
-use crate::model::wording::NOT_MEASURED;
+use crate::model::stats::buckets::Grid;
 
 /// The height of the latency plot, in pixels.
 pub const HEIGHT: u64 = 180;
@@ -26,70 +24,21 @@ const MINUTE_MS: u64 = 60_000;
 const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
 
 /// The horizontal axis.
-pub struct TimeAxis {
-    from: Wall,
-    until: Wall,
-    pub bucket_ms: u64,
-    /// Number of time buckets that the chart shows.
-    pub width: u64,
-    /// Number of time buckets that are left out at the start of the range, because they precede the
-    /// recorded history.
-    skipped: usize,
-}
+pub struct TimeAxis(pub Grid);
 
 impl TimeAxis {
-    /// Creates an axis that covers the completed time buckets from `start`. Buckets before `since`,
-    /// the start of the recorded history, are omitted. If no completed buckets remain, the axis
-    /// covers the current bucket.
-    pub fn new(start: Wall, (bucket_ms, bucket_count): (u64, usize), since: Wall) -> TimeAxis {
-        let completed = bucket_count as u64 - 1;
-        let skipped = (since.since(start).as_millis() as u64 / bucket_ms).min(completed);
-        let width = (completed - skipped).max(1);
-        let from = start.after(Duration::from_millis(skipped * bucket_ms));
-        let until = Wall(from.0 + width * bucket_ms);
-        TimeAxis { from, until, bucket_ms, width, skipped: skipped as usize }
-    }
-
-    /// Creates an axis that divides `period` into buckets of equal length.
-    pub fn of_period(period: Span) -> TimeAxis {
-        /// As many buckets as a printed page can show.
-        const BUCKETS_MAX: u64 = 336;
-        const BUCKET_MIN_MS: u64 = 10_000;
-        let period_ms = period.length_ms();
-        let bucket_ms = period_ms.div_ceil(BUCKETS_MAX).max(BUCKET_MIN_MS);
-        let width = period_ms.div_ceil(bucket_ms).max(1);
-        let until = Wall(period.from.0 + width * bucket_ms);
-        TimeAxis { from: period.from, until, bucket_ms, width, skipped: 0 }
-    }
-
-    pub fn buckets(&self) -> impl Iterator<Item = Span> {
-        let starts = (0..self.width).map(|index| self.from.0 + index * self.bucket_ms);
-        starts.map(|from| Span { from: Wall(from), until: Wall(from + self.bucket_ms) })
-    }
-
-    /// Reduces `buckets`, which cover the whole range, to those on the axis. The current bucket is
-    /// left out, so that a chart changes at most once per bucket.
-    pub fn clip<T>(&self, buckets: &mut Vec<T>) {
-        buckets.pop();
-        buckets.drain(..buckets.len().min(self.skipped));
-    }
-
     /// Returns the x coordinate of `at`, measured in time buckets. The middle of the first bucket
     /// is at 0, the middle of the second at 1, and so on.
     fn x(&self, at: Wall) -> f64 {
-        let offset_ms = at.clamp(self.from, self.until).0 - self.from.0;
-        offset_ms as f64 / self.bucket_ms as f64 - 0.5
+        let Span { from, until } = self.0.span();
+        (at.clamp(from, until).0 - from.0) as f64 / self.0.bucket_ms as f64 - 0.5
     }
 
-    /// Draws a period as a band of the given CSS class, or nothing if it is outside the chart.
-    pub fn band(&self, from: Wall, until: Option<Wall>, class: &str, height: u64) -> Html {
-        let left = self.x(from);
-        let right = self.x(until.unwrap_or(self.until));
-        if right <= self.x(self.from) || left >= self.x(self.until) {
-            return Html::default();
-        }
-        // Make the band at least 1/600 of the chart's width: about two pixels, or one on a phone.
-        let width = (right - left).max(self.width as f64 / 600.0);
+    /// Draws a period as a band of the given CSS class.
+    pub fn band(&self, span: Span, class: &str, height: u64) -> Html {
+        let left = self.x(span.from);
+        // Make the band at least 1/400 of the chart's width: about three pixels, or one on a phone.
+        let width = (self.x(span.until) - left).max(self.0.count as f64 / 400.0);
         html!(
             "<rect class=\"{}\" x=\"{}\" width=\"{}\" height=\"{}\"/>",
             class,
@@ -101,12 +50,13 @@ impl TimeAxis {
 
     /// Draws the labels at round local times, with their baseline at `y`.
     pub fn labels(&self, zone: &Zone, y: u64) -> Html {
-        let span_ms = self.until.0 - self.from.0;
+        let Span { from, until } = self.0.span();
+        let span_ms = until.0 - from.0;
         let (step_ms, format) = time_step(span_ms);
         // Leave a margin on the left, so that the first label isn't clipped.
-        let earliest = Wall(self.from.0 + span_ms / 50);
+        let earliest = Wall(from.0 + span_ms / 50);
         let [first, last] =
-            [earliest, self.until].map(|at| at.offset_by(zone.local(at).offset_s() * 1000));
+            [earliest, until].map(|at| at.offset_by(zone.local(at).offset_s() * 1000));
 
         let mut out = Html::default();
         for (index, step) in (first.0.div_ceil(step_ms)..=last.0 / step_ms).enumerate() {
@@ -117,16 +67,16 @@ impl TimeAxis {
                 // `to_utc` returns the first occurrence.
                 continue;
             }
-            let x = format!("{:.1}", (at.0 - self.from.0) as f64 * 100.0 / span_ms as f64);
+            if until.since(at).as_millis() * 8 < span_ms.into() {
+                // On a phone, a label needs this much room on its right.
+                break;
+            }
+            let x = format!("{:.1}", (at.0 - from.0) as f64 * 100.0 / span_ms as f64);
             // Mark every second label, so that the style sheet can hide it on narrow screens.
             let class = if index % 2 == 1 { html!(" class=\"minor-label\"") } else { html!("") };
-            let position = if step_ms < DAY_MS {
-                html!("x=\"{}%\" y=\"{}\" text-anchor=\"middle\"", x, y)
-            } else {
-                // A day's name follows its midnight, so that an evening isn't taken for the next day's.
-                out += html!("<line x1=\"{}%\" x2=\"{}%\" y2=\"{}\"/>", x, x, y);
-                html!("x=\"{}%\" dx=\"4\" y=\"{}\"", x, y)
-            };
+            // A label follows its line, so that an evening isn't taken for the next day's.
+            out += html!("<line x1=\"{}%\" x2=\"{}%\" y2=\"{}\"/>", x, x, y);
+            let position = html!("x=\"{}%\" dx=\"4\" y=\"{}\"", x, y);
             out += html!("<text{} {}>{}</text>", class, position, format(zone.local(at)));
         }
         out
@@ -203,23 +153,28 @@ type TimeFormat = fn(LocalTime<'_>) -> String;
 
 /// Chooses the time between labels, in milliseconds, and their format.
 fn time_step(span_ms: u64) -> (u64, TimeFormat) {
-    for minutes in [1, 2, 5, 10, 30, 60, 240] {
+    for minutes in [1, 2, 5, 10, 30, 60, 120, 240, 480] {
         if span_ms < TIME_LABELS_MAX * minutes * MINUTE_MS {
-            return (minutes * MINUTE_MS, |time| time.minute());
+            return (minutes * MINUTE_MS, |time| match time.bare_minute().as_str() {
+                "00:00" => time.date().day_and_month(),
+                _ => time.minute(),
+            });
         }
     }
     if span_ms < (TIME_LABELS_MAX + 1) * DAY_MS {
-        return (DAY_MS, |time| time.date().weekday().to_string());
+        return (DAY_MS, |time| {
+            format!("{} {}", time.date().weekday(), time.date().day_and_month())
+        });
     }
     (span_ms.div_ceil(TIME_LABELS_MAX * DAY_MS) * DAY_MS, |time| time.date().day_and_month())
 }
 
-/// Returns the grid spacing in microseconds: the smallest of 10, 20, 30, 50, 100 and so on that makes
+/// Returns the grid spacing in microseconds: the smallest of 10, 15, 20, 30, 50, 100 and so on that makes
 /// the latency axis reach at least `max_us`.
 fn grid_step(max_us: u64) -> u64 {
-    let mut power_of_ten = 10;
+    let mut power_of_ten = 1;
     loop {
-        for step in [1, 2, 3, 5].map(|factor| factor * power_of_ten) {
+        for step in [10, 15, 20, 30, 50].map(|factor| factor * power_of_ten) {
             if GRID_STEPS * step >= max_us {
                 return step;
             }
@@ -237,18 +192,6 @@ pub fn format_ms(us: Option<u64>) -> String {
         _ => 0,
     };
     format!("{:.digits$}", us as f64 / 1e3)
-}
-
-/// Summarises the line of a chart for those who can't see it, as in `2.6 to 34 ms, latest 12 ms`.
-pub fn describe_latencies(line: impl Iterator<Item = u64> + Clone) -> String {
-    let Some(latest) = line.clone().last() else { return NOT_MEASURED.to_string() };
-    let [lowest, highest, latest] = [line.clone().min(), line.max(), Some(latest)].map(format_ms);
-    format!("{lowest} to {highest} ms, latest {latest} ms")
-}
-
-/// Formats the label at the right end of a plotted line, in the colour of that line.
-pub fn line_label(colour: usize, y: u64, text: &str) -> Html {
-    html!("<text class=\"series-{}\" x=\"100%\" dx=\"8\" y=\"{}\">{}</text>", colour, y, text)
 }
 
 #[cfg(test)]
@@ -277,7 +220,7 @@ mod tests {
     fn the_grid_has_round_steps() {
         assert_eq!(
             [0, 90, 3000, 3001, 6001, 90_000].map(grid_step),
-            [10, 30, 1000, 2000, 3000, 30_000]
+            [10, 30, 1000, 1500, 3000, 30_000]
         );
     }
 }

@@ -2,10 +2,10 @@
 //! pages and the [`report`]. The other modules have the words, tables and charts that those share.
 
 mod bars;
+pub mod chart;
 pub mod chart_axes;
 pub mod json;
 pub mod line;
-pub mod line_chart;
 pub mod locations;
 pub mod report;
 pub mod tally;

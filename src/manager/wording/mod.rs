@@ -82,6 +82,7 @@ impl Wording for BoardView<'_> {
         let Some(target) = subject.target() else { return event };
         let sites = match subject {
             SubjectIndex::Target(_) => {
+                event.group = names.group(board.rows.name_and_group(target));
                 Vec::from_iter(names.home(board.rows.name_and_group(target)))
             }
             SubjectIndex::PartialOutage(_) if event.is_past() => {

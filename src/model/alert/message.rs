@@ -181,6 +181,7 @@ impl Field for AlertEvent {
             problem: value.field("problem").unwrap_or_default(),
             cause: value.field("cause").unwrap_or_default(),
             remark: None,
+            group: None,
             symptoms: value.field("symptoms").unwrap_or_default(),
             is_reminder: value.field_or_default("reminder")?,
             url: value.field("url")?,
@@ -274,6 +275,32 @@ mod tests {
     fn subject(events: &[String]) -> String {
         let events: Vec<&str> = events.iter().map(String::as_str).collect();
         message(&events).subject()
+    }
+
+    #[test]
+    fn a_subject_names_the_groups_of_too_many_targets() {
+        for (groups, expected) in [
+            (
+                &[("a", 250, 250), ("b", 249, 250), ("c", 1, 9)][..],
+                "all 250 in a, 249 of 250 in b, c0 down",
+            ),
+            (&[("a", 3, 3), ("b", 3, 3)], "all 3 in a, all 3 in b down"),
+            (&[("a", 3, 3)], "a0, a1, a2 down"),
+            (&[("a", 6, 50)], "a0, a1, a2, a3, a4 and 1 more down"),
+            (&[("a", 11, 50)], "11 of 50 in a down"),
+        ] {
+            let mut message = message(&[DB]);
+            let down = message.events.remove(0);
+            for &(title, count, size) in groups {
+                let group = Some(super::super::EventGroup { title: title.to_string(), size });
+                message.events.extend((0..count).map(|number| AlertEvent {
+                    title: Some(format!("{title}{number}")),
+                    group: group.clone(),
+                    ..down.clone()
+                }));
+            }
+            assert_eq!(message.subject(), expected);
+        }
     }
 
     #[test]

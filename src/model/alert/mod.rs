@@ -477,6 +477,8 @@ pub struct AlertEvent {
     pub title: Option<String>,
     /// What the reader calls the sites at which the event's target is, or from which it can't be reached.
     pub sites: Vec<String>,
+    /// The group of the event's target, which a subject line names in place of many targets.
+    pub group: Option<EventGroup>,
     /// Why the event closes an alert without a recovery, unless its subject was removed.
     pub closure: Option<Closure>,
     /// Whether the event is urgent or a warning, if its condition suggests otherwise.
@@ -495,6 +497,14 @@ pub struct AlertEvent {
     pub url: Option<String>,
     /// The identity of the event's incident, if the receiver [has incidents](AlertRule::has_incidents).
     pub labels: Option<Labels>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EventGroup {
+    /// The group's title or name. It must be escaped for display.
+    pub title: String,
+    /// The number of its targets.
+    pub size: usize,
 }
 
 /// What identifies an incident at PagerDuty or Alertmanager. It is fixed when the incident opens.
@@ -563,6 +573,7 @@ impl AlertEvent {
             agents: Vec::new(),
             title: None,
             sites: Vec::new(),
+            group: None,
             closure: None,
             urgent: None,
             problem: None,

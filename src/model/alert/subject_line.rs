@@ -1,6 +1,8 @@
 //! Sums up a notification in one line, which is often all that a phone shows.
 
-use super::{AlertEvent, Condition, EventKind, Notification, Subject};
+use std::iter::repeat_n;
+
+use super::{AlertEvent, Condition, EventGroup, EventKind, Notification, Subject};
 use crate::base::text::{self, Join};
 use crate::base::units::format_spaced_length;
 use crate::model::wording::{NAMES_RESOLVE_AGAIN, Problem, Remark};
@@ -141,11 +143,38 @@ fn summarize(events: &[&AlertEvent], now: Wall) -> String {
     part
 }
 
-/// Returns words such as `till, printer down at North`.
+/// Returns the groups that stand for their targets among too many `events` to name, with the number of
+/// those targets. They are most of the group, or many.
+fn large_groups<'e>(events: &[&'e AlertEvent]) -> Vec<(&'e EventGroup, usize)> {
+    let mut groups: Vec<(&EventGroup, usize)> = Vec::new();
+    for group in events.iter().filter_map(|event| event.group.as_ref()) {
+        match groups.iter_mut().find(|(known, _)| *known == group) {
+            Some((_, count)) => *count += 1,
+            None => groups.push((group, 1)),
+        }
+    }
+    groups.retain(|&(group, count)| {
+        events.len() > NAMES_MAX && count > 1 && (2 * count > group.size || count > 2 * NAMES_MAX)
+    });
+    groups
+}
+
+/// Returns words such as `till, printer down at North` or `all 250 in Lisbon, db down`.
 fn list_with_state(events: &[&AlertEvent]) -> String {
-    let mut names = Vec::new();
+    let groups = large_groups(events);
+    let counts = Vec::from_iter(groups.iter().map(|&(EventGroup { title, size }, count)| {
+        if count < *size {
+            format!("{count} of {size} in {title}")
+        } else {
+            format!("all {count} in {title}")
+        }
+    }));
+    let mut names = Vec::from_iter(counts.iter().map(String::as_str));
     let mut sites = Vec::new();
     for event in events {
+        if groups.iter().any(|(group, _)| event.group.as_ref() == Some(group)) {
+            continue;
+        }
         let name = event.title.as_deref().unwrap_or(event.subject.plain_name());
         // A pause closes all of a target's problems at once.
         if event.closure.is_none() || !names.contains(&name) {
@@ -162,7 +191,9 @@ fn list_with_state(events: &[&AlertEvent]) -> String {
     let has_colon = first.is.condition == Condition::Away
         || first.site_news().is_some()
         || first.remark == Some(Remark::NamesResolveAgain);
-    let mut part = text::format_list(&names, NAMES_MAX);
+    // What the list leaves out is counted in targets, also if they belong to further groups.
+    let further: usize = groups.iter().skip(NAMES_MAX).map(|(_, count)| count - 1).sum();
+    let mut part = text::format_list(names.into_iter().chain(repeat_n("", further)), NAMES_MAX);
     part += if has_colon { ": " } else { " " };
     part += first.state_words();
     if !sites.is_empty() {

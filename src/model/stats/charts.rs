@@ -1,45 +1,57 @@
-//! The chart data for one agent's probes of one target: probe and loss counts per hour and per day
-//! (UTC), and median latencies at four time scales.
+//! The recent chart data for one agent's probes of one target: counts of probes and packets at four
+//! time scales, and the spread of the latencies at the two finer ones.
 //!
 //! A manager may hold this data for 100,000 agent-target pairs, so it is compressed. Latencies are
 //! stored as histogram bucket numbers (accurate to 1.6%), and every bar of a chart except the
 //! newest is delta-encoded. Updating an older bar means re-encoding the series, but that is rare
 //! because results arrive almost in time order.
 
-use super::{Ratio, ResultAccumulator, bucket_midpoint, bucket_of};
+use super::buckets::{Bucket, Grid, Spread};
+use super::{Histogram, Ratio, ResultAccumulator, bucket_midpoint, bucket_of};
 use crate::base::keyword::words;
 use crate::model::Wall;
+use crate::model::maintenance::Span;
+
+pub use super::buckets::Probes;
 
 words! {
     /// A series of chart bars that each cover the same length of time, ending at the current time.
     pub enum Series {
+        HalfMinutes = "half minute",
+        Quarters = "quarter hour",
         Hours = "hour",
         Days = "day",
-        // The latency charts, named after the period that they cover.
-        LastHour = "1h",
-        LastDay = "24h",
-        LastWeek = "7d",
-        LastMonth = "30d",
     }
 }
 
-/// Maximum number of latencies sampled to estimate a bar's median.
-const SAMPLE_MAX: usize = 24;
+/// Maximum number of latencies sampled to estimate a bar's quartiles.
+const SAMPLE_MAX: usize = 48;
 
 impl Series {
-    pub const CHARTS: [Series; 4] =
-        [Series::LastHour, Series::LastDay, Series::LastWeek, Series::LastMonth];
+    /// The series that have latencies.
+    pub const CHARTS: [Series; 2] = [Series::HalfMinutes, Series::Quarters];
 
     /// Returns the time that one bar of the chart covers, in milliseconds, and the number of bars.
     pub const fn size(self) -> (u64, usize) {
         match self {
+            // An hour, and the current bar.
+            Series::HalfMinutes => (30_000, 121),
+            // A day, and the hours until that is archived.
+            Series::Quarters => (900_000, 108),
             Series::Hours => (3_600_000, 90),
             Series::Days => (86_400_000, 90),
-            Series::LastHour => (30_000, 120),
-            Series::LastDay => (900_000, 96),
-            Series::LastWeek => (7_200_000, 84),
-            Series::LastMonth => (28_800_000, 90),
         }
+    }
+
+    /// Returns the coarsest of [`Series::CHARTS`] whose bars add up to buckets of this length.
+    pub fn for_bucket(bucket_ms: u64) -> Series {
+        let fits = bucket_ms.is_multiple_of(Series::Quarters.size().0);
+        if fits { Series::Quarters } else { Series::HalfMinutes }
+    }
+
+    pub fn grid(self, now: Wall) -> Grid {
+        let (bucket_ms, count) = self.size();
+        Grid { from: self.begins(now), bucket_ms, count }
     }
 
     /// Returns the start of the oldest bar.
@@ -67,30 +79,11 @@ impl Series {
     }
 }
 
-/// The number of probes in a period, and how many of them failed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Probes {
-    pub probes: u32,
-    pub lost: u32,
-}
-
-impl Probes {
-    pub fn answered(self) -> Ratio {
-        Ratio((self.probes - self.lost).into(), self.probes.into())
-    }
-
-    pub fn add(&mut self, other: Probes) {
-        self.probes = self.probes.saturating_add(other.probes);
-        self.lost = self.lost.saturating_add(other.lost);
-    }
-}
-
 /// All chart series for one agent's probes of one target.
 #[derive(Debug, Clone, Default)]
 pub struct Charts {
-    /// The total number of probes and the number of failed probes in each hour.
-    hours: Bars<2>,
-    days: Bars<2>,
+    /// For each series, the numbers of probes, failed probes, lost packets and all packets.
+    counts: [Bars<4>; Series::ALL.len()],
     latencies: [Latencies; Series::CHARTS.len()],
 }
 
@@ -100,8 +93,8 @@ struct Bars<const N: usize> {
     /// The index of the newest bar (time bucket), counted from the Unix epoch.
     number: u32,
     newest: [u32; N],
-    /// The older bars of the chart, newest first. Each value is stored as its difference from the
-    /// corresponding value in the next newer bar, so that it usually fits in one byte.
+    /// The older bars of the chart, newest first. Each has a byte whose bits mark the values that
+    /// differ from those of the next newer bar, and then the differences, which usually fit in a byte.
     older: Box<[u8]>,
 }
 
@@ -142,8 +135,11 @@ impl<const N: usize> Bars<N> {
         let mut older = Vec::with_capacity(4 * bars.len());
         let mut previous = [0; N];
         for bar in &bars[1..=oldest_used] {
-            for (from, to) in previous.iter().zip(bar) {
-                write_delta(&mut older, *from, *to);
+            let marks = older.len();
+            older.push(0);
+            for index in (0..N).filter(|index| bar[*index] != previous[*index]) {
+                older[marks] |= 1 << index;
+                write_delta(&mut older, previous[index], bar[index]);
             }
             previous = *bar;
         }
@@ -155,8 +151,10 @@ impl<const N: usize> Bars<N> {
         let mut bars = vec![self.newest];
         let mut previous = [0; N];
         let mut bytes = self.older.iter();
-        while bytes.len() > 0 {
-            previous = previous.map(|value| read_delta(&mut bytes, value));
+        while let Some(&marks) = bytes.next() {
+            for index in (0..N).filter(|index| marks & (1 << index) != 0) {
+                previous[index] = read_delta(&mut bytes, previous[index]);
+            }
             bars.push(previous);
         }
         bars
@@ -197,13 +195,12 @@ fn read_delta(bytes: &mut std::slice::Iter<'_, u8>, from: u32) -> u32 {
     from.wrapping_add((delta >> 1) ^ (delta & 1).wrapping_neg())
 }
 
-/// The median latency for each bar of a chart. A median is stored as the index of its histogram
-/// bucket, or as 0 if no probe succeeded.
-#[derive(Debug, Clone, Default)]
+/// The [`Spread`] of each bar of a chart. A latency is stored as the index of its histogram bucket, or
+/// as 0 if no probe succeeded.
+#[derive(Debug, Clone)]
 struct Latencies {
-    /// The median latency of each completed bar of the chart. The newest bar's median is computed
-    /// from `sample` on demand.
-    medians: Bars<1>,
+    /// The newest bar has only its extremes. Its quartiles are computed from `sample` on demand.
+    spreads: Bars<5>,
     /// A sample of the latencies in the chart's newest bar, which keeps one in every `2^halved`
     /// values. When the array fills up, every second entry is discarded and `halved` is
     /// incremented.
@@ -213,24 +210,37 @@ struct Latencies {
     seen: u32,
 }
 
+impl Default for Latencies {
+    fn default() -> Latencies {
+        Latencies { spreads: Bars::default(), sample: [0; SAMPLE_MAX], len: 0, halved: 0, seen: 0 }
+    }
+}
+
 impl Latencies {
-    /// Adds a latency in microseconds to the values from which the median of the chart's newest bar
-    /// is computed. If `at` belongs to a later bar, the current bar's median is finalized first. If
-    /// it belongs to an earlier bar, the latency is dropped.
+    /// Adds a latency in microseconds to the newest bar. If `at` belongs to a later bar, the current one
+    /// is finalized first. If it belongs to an earlier bar, which is final, the latency is dropped.
     fn add(&mut self, series: Series, at: Wall, us: u64) {
         let number = series.number(at);
-        if number > self.medians.number {
-            self.medians.newest = self.median();
+        if number < self.spreads.number {
+            return;
+        }
+        if number > self.spreads.number {
+            self.spreads.newest = self.newest();
             // Advance to the new bar, leaving it empty.
-            self.medians.update(series, at, |_| {});
+            self.spreads.update(series, at, |_| {});
             self.len = 0;
             self.halved = 0;
             self.seen = 0;
         }
+        // Round the latency up to at least 1 µs, because bucket 0 is reserved to mean that no probe
+        // succeeded.
+        let bucket = bucket_of(us.max(1));
+        let [min, .., max] = &mut self.spreads.newest;
+        *min = if self.seen == 0 { bucket.into() } else { u32::from(bucket).min(*min) };
+        *max = u32::from(bucket).max(*max);
+
         self.seen += 1;
-        // Skip the result if it belongs to an earlier bar, whose median is already final.
-        // Otherwise, sample one in every `2^self.halved` results.
-        if number < self.medians.number || !self.seen.is_multiple_of(1 << self.halved) {
+        if !self.seen.is_multiple_of(1 << self.halved) {
             return;
         }
         if usize::from(self.len) == SAMPLE_MAX {
@@ -240,63 +250,106 @@ impl Latencies {
             self.len /= 2;
             self.halved += 1;
         }
-        // Round the latency up to at least 1 µs, because bucket 0 is reserved to mean that no probe
-        // succeeded.
-        self.sample[usize::from(self.len)] = bucket_of(us.max(1));
+        self.sample[usize::from(self.len)] = bucket;
         self.len += 1;
     }
 
-    fn median(&self) -> [u32; 1] {
+    fn newest(&self) -> [u32; 5] {
         let mut sample = self.sample;
         let sorted = &mut sample[..self.len.into()];
         sorted.sort_unstable();
-        [sorted.get(sorted.len().saturating_sub(1) / 2).copied().unwrap_or(0).into()]
+        let [p25, p50, p75] = [1, 2, 3].map(|quarters| {
+            let rank = (sorted.len() * quarters).div_ceil(4);
+            sorted.get(rank.saturating_sub(1)).copied().unwrap_or(0).into()
+        });
+        let [min, .., max] = self.spreads.newest;
+        [min, p25, p50, p75, max]
+    }
+
+    /// Returns the spread of each bar of `series`, oldest first.
+    fn spreads(&self, series: Series, now: Wall) -> Vec<Option<Spread>> {
+        let spreads = Bars { newest: self.newest(), ..self.spreads.clone() };
+        let to_spread = |bar: [u32; 5]| Spread::from(bar.map(|it| bucket_midpoint(it as u16)));
+        spreads.until(series, now).map(|bar| (bar[0] > 0).then(|| to_spread(bar))).collect()
     }
 }
 
 impl ResultAccumulator for Charts {
     fn add(&mut self, at: Wall, now: Wall, answered_us: Option<u64>, _is_estimate: bool) {
-        self.add_probes(at, now, Probes { probes: 1, lost: answered_us.is_none().into() });
+        for series in Series::ALL {
+            self.count(series, at, now, [1, answered_us.is_none().into(), 0, 0]);
+        }
         if let Some(us) = answered_us {
-            self.add_latency(at, now, us);
+            for series in Series::CHARTS {
+                self.add_latency(series, at, now, us);
+            }
+        }
+    }
+
+    fn add_loss(&mut self, at: Wall, now: Wall, Ratio(lost, sent): Ratio) {
+        for series in Series::ALL {
+            self.count(series, at, now, [0, 0, lost as u32, sent as u32]);
         }
     }
 }
 
 impl Charts {
-    pub fn add_probes(&mut self, at: Wall, now: Wall, Probes { probes, lost }: Probes) {
-        for (bars, series) in [(&mut self.hours, Series::Hours), (&mut self.days, Series::Days)] {
-            // Skip results that are too old for this chart. In a long history, that is most of
-            // them.
-            if series.covers(at, now) {
-                bars.update(series, at, |bar| {
-                    *bar = [bar[0].saturating_add(probes), bar[1].saturating_add(lost)]
-                });
+    /// Adds the sum of the probes during `span`, which is at most an hour, to each bar that it touches.
+    pub fn add_counts(&mut self, span: Span, now: Wall, counts: Bucket, latencies: &Histogram) {
+        let Bucket { probes: Probes { probes, lost: failed }, loss: Ratio(lost, sent), .. } =
+            counts;
+        for series in [Series::Hours, Series::Days] {
+            self.count(series, span.from, now, [probes, failed, lost as u32, sent as u32]);
+        }
+        if !Series::Quarters.covers(span.until, now) {
+            return;
+        }
+        for quarter in Grid::covering(span, Series::Quarters.size().0).buckets() {
+            self.count(
+                Series::Quarters,
+                quarter.from,
+                now,
+                [probes, failed, lost as u32, sent as u32],
+            );
+            for us in
+                [0.0, 0.25, 0.5, 0.75, 1.0].into_iter().filter_map(|it| latencies.quantile(it))
+            {
+                self.add_latency(Series::Quarters, quarter.from, now, us);
             }
         }
     }
 
-    pub fn add_latency(&mut self, at: Wall, now: Wall, us: u64) {
-        for (latencies, series) in self.latencies.iter_mut().zip(Series::CHARTS) {
-            if series.covers(at, now) {
-                latencies.add(series, at, us);
-            }
+    fn count(&mut self, series: Series, at: Wall, now: Wall, counts: [u32; 4]) {
+        // Skip results that are too old for this chart. In a long history, that is most of them.
+        if series.covers(at, now) {
+            self.counts[series as usize].update(series, at, |bar| {
+                for (sum, count) in bar.iter_mut().zip(counts) {
+                    *sum = sum.saturating_add(count);
+                }
+            });
         }
     }
 
-    /// Returns the median latency of each bar in microseconds, oldest first. A bar without
-    /// successful probes is 0.
-    pub fn latencies(&self, series: Series, now: Wall) -> Vec<u64> {
-        let chart = Series::CHARTS.iter().position(|chart| *chart == series).unwrap_or_default();
-        let latencies = &self.latencies[chart];
-        let medians = Bars { newest: latencies.median(), ..latencies.medians.clone() };
-        medians.until(series, now).map(|[bucket]| bucket_midpoint(bucket as u16)).collect()
+    fn add_latency(&mut self, series: Series, at: Wall, now: Wall, us: u64) {
+        if series.covers(at, now) {
+            self.latencies[series as usize].add(series, at, us);
+        }
     }
 
-    /// Returns the probe counts of each hour or day, oldest first.
-    pub fn probes(&self, by: Series, now: Wall) -> Vec<Probes> {
-        let bars = if by == Series::Days { &self.days } else { &self.hours };
-        bars.until(by, now).map(|[probes, lost]| Probes { probes, lost }).collect()
+    /// Returns the counts of each bar of `series`, oldest first and without latencies.
+    pub fn counts(&self, series: Series, now: Wall) -> impl Iterator<Item = Bucket> {
+        self.counts[series as usize].until(series, now).map(|[probes, failed, lost, sent]| Bucket {
+            probes: Probes { probes, lost: failed },
+            loss: Ratio(lost.into(), sent.into()),
+            spread: None,
+        })
+    }
+
+    /// Returns the bars of one of [`Series::CHARTS`] with their periods, oldest first.
+    pub fn buckets(&self, series: Series, now: Wall) -> impl Iterator<Item = (Span, Bucket)> {
+        let bars =
+            self.counts(series, now).zip(self.latencies[series as usize].spreads(series, now));
+        series.grid(now).buckets().zip(bars.map(|(counts, spread)| Bucket { spread, ..counts }))
     }
 }
 
@@ -311,7 +364,7 @@ mod tests {
     }
 
     fn counted(charts: &Charts, by: Series, now: Wall) -> Vec<(usize, u32, u32)> {
-        let bars = charts.probes(by, now).into_iter().enumerate();
+        let bars = charts.counts(by, now).map(|bar| bar.probes).enumerate();
         bars.filter(|(_, bar)| bar.probes > 0).map(|(at, bar)| (at, bar.probes, bar.lost)).collect()
     }
 
@@ -329,25 +382,28 @@ mod tests {
         // Only the last ninety bars are kept.
         assert_eq!(counted(&charts, Series::Hours, at(101)), [(88, 2, 1)]);
         // No bar begins before 1970.
-        assert_eq!(Charts::default().probes(Series::Days, Wall(5)).len(), 90);
+        assert_eq!(Charts::default().counts(Series::Days, Wall(5)).count(), 90);
         assert_eq!(Series::Days.begins(Wall(5)), Wall(0));
     }
 
     #[test]
-    fn each_chart_has_the_medians_of_its_bars() {
+    fn each_chart_has_the_spread_and_the_loss_of_its_bars() {
         let mut charts = Charts::default();
-        // For ten minutes, answers take 10, 20 and 30 µs. Two days later, one takes 40.
+        // For ten minutes, answers take 10 to 50 µs, and one is slower. Two hours later, one takes 40.
         for no in 0..600 {
             let at = Wall(at(0).0 + no * 1_000);
-            charts.add(at, at, Some(no % 3 * 10 + 10), false);
+            charts.add(at, at, Some(if no == 333 { 63 } else { no % 5 * 10 + 10 }), false);
+            charts.add_loss(at, at, Ratio((no % 100 == 0).into(), 1));
         }
-        charts.add(at(48), at(48), Some(40), false);
-        for (series, expected) in
-            Series::CHARTS.into_iter().zip([vec![40], vec![40], vec![20, 40], vec![20, 40]])
-        {
-            let bars = charts.latencies(series, at(48)).into_iter();
-            assert_eq!(bars.filter(|us| *us > 0).collect::<Vec<_>>(), expected, "{series}");
-        }
+        charts.add(at(2), at(2), Some(40), false);
+        let measured = |series| {
+            let bars = charts.buckets(series, at(2));
+            Vec::from_iter(bars.filter_map(|(_, bar)| Some((bar.spread?, bar.loss))))
+        };
+        let latest = (Spread::from([40; 5]), Ratio(0, 0));
+        assert_eq!(measured(Series::HalfMinutes), [latest]);
+        let earlier = (Spread::from([10, 20, 30, 40, 63]), Ratio(6, 600));
+        assert_eq!(measured(Series::Quarters), [earlier, latest]);
     }
 
     #[test]
@@ -369,8 +425,8 @@ mod tests {
     #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn the_charts_of_a_row_take_little_memory() {
         let older = |charts: &Charts| {
-            let medians = charts.latencies.iter().map(|of| of.medians.older.len());
-            charts.hours.older.len() + charts.days.older.len() + medians.sum::<usize>()
+            let spreads = charts.latencies.iter().map(|of| of.spreads.older.len());
+            charts.counts.iter().map(|of| of.older.len()).chain(spreads).sum::<usize>()
         };
         let mut charts = Charts::default();
         charts.add(at(0), at(0), Some(800), false);
@@ -382,6 +438,6 @@ mod tests {
             charts.add(at, at, (noise % 200 > 0).then_some(us), false);
         }
         let bytes = size_of::<Charts>() + older(&charts);
-        assert!(bytes <= 1_200, "{bytes}");
+        assert!(bytes <= 1_900, "{bytes}");
     }
 }

@@ -8,9 +8,9 @@ use std::num::NonZeroU32;
 
 use crate::model::Wall;
 
+pub mod buckets;
 pub mod charts;
 mod spans;
-pub mod year;
 
 pub use spans::Spans;
 
@@ -183,13 +183,18 @@ impl RecentStats {
 
 /// Accumulates one agent's probe results for one target.
 pub trait ResultAccumulator: Default {
+    /// Creates an accumulator for a query that may ask for buckets of this length.
+    fn with_bucket_ms(_bucket_ms: Option<u64>) -> Self {
+        Self::default()
+    }
+
     /// Records a probe that started at `at`, which must not be after `now`. `answered_us` is its
     /// latency, or `None` if it failed. `is_estimate` is set if the latency was reconstructed from
     /// a summary.
     fn add(&mut self, at: Wall, now: Wall, answered_us: Option<u64>, is_estimate: bool);
 
     /// Records how many of a probe's connections or requests were affected by packet loss.
-    fn add_loss(&mut self, _loss: Ratio) {}
+    fn add_loss(&mut self, _at: Wall, _now: Wall, _loss: Ratio) {}
 
     /// Records that `count` of the failed probes belong to an outage.
     fn add_outage_failures(&mut self, _count: u64) {}

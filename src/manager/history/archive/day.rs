@@ -1,18 +1,28 @@
-//! The file of an archived day: a header, the site, and a line for each row, all with checksums.
+//! The file of an archived day: a header, the site, and a line for each row in the order of their
+//! IDs, all with checksums.
+
+use std::cmp::Ordering;
 
 use super::row::DayRow;
 use super::site::ArchivedSite;
 use super::sources::Sources;
 use crate::base::error::{Error, Result};
 use crate::base::json::{Field, object_fields};
+use crate::fleet::TargetId;
 use crate::manager::history::line_stats::LineSamples;
+use crate::manager::history::scope::Scope;
 use crate::manager::store::archive::{ArchiveDir, Day, parse_line};
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall, record};
+use crate::sys::files::LineFile;
 use crate::sys::log;
 
 /// The version of the format. A file with a later one is neither read nor replaced.
 const FORMAT: u64 = 1;
+/// More than the length of the trailer, and less than that together with any other line.
+const TRAILER_BYTES: u64 = 64;
+/// The size of a part of the file in which a search goes on line by line.
+const SCANNED_BYTES: u64 = 2048;
 
 #[derive(Debug)]
 pub struct ArchivedDay {
@@ -46,6 +56,12 @@ struct Trailer {
     rows: u64,
 }
 
+/// The part of a row by which the file is sorted.
+struct RowKey {
+    id: TargetId,
+}
+
+object_fields!(RowKey: id);
 object_fields!(Header: agent, span, is_first or false, resume_at, sources as inline);
 object_fields!(DaySite: past as inline, quality);
 object_fields!(Trailer: format, rows);
@@ -78,6 +94,50 @@ impl ArchivedDay {
             ));
         }
         Ok(parsed)
+    }
+
+    /// Reads a day with only the rows of the targets in `scope`, which it finds by binary search.
+    /// Returns `None` if anything is unusual, so that the day has to be [read](Self::read) whole.
+    pub fn search(dir: &ArchiveDir, day: Day, scope: &Scope) -> Option<ArchivedDay> {
+        let mut file = LineFile::open(dir.file(day).path())?;
+        let (header, site_start) = file.line_from(0)?;
+        let header: Header = parse_line(&header)?;
+        let (site, rows_start) = file.line_from(site_start)?;
+        let (trailer, _) = file.line_from(file.bytes.checked_sub(TRAILER_BYTES)?)?;
+        let Trailer { format, .. } = parse_line(&trailer)?;
+        // In a catalogue that was lost and created again, the rows are found by their names.
+        let first: RowKey = parse_line(&file.line_from(rows_start)?.0)?;
+        let has_other_ids =
+            scope.catalogue.by_id(first.id).is_none() && scope.catalogue.predates(header.span.from);
+        if format != FORMAT || has_other_ids || header.span.overlap(day.span()) != Some(header.span)
+        {
+            return None;
+        }
+
+        let mut rows = Vec::new();
+        for target in scope.targets.keys().filter_map(|label| scope.catalogue.get(label)) {
+            let mut low = rows_start;
+            let mut high = file.bytes;
+            while low < high {
+                let offset = if high - low < SCANNED_BYTES { low } else { low.midpoint(high) };
+                let (line, end) = file.line_from(offset)?;
+                let is_row = end < file.bytes;
+                let order = if is_row {
+                    parse_line::<RowKey>(&line)?.id.cmp(&target.id)
+                } else {
+                    Ordering::Greater
+                };
+                match order {
+                    Ordering::Less => low = end,
+                    Ordering::Greater => high = offset,
+                    Ordering::Equal => {
+                        rows.push(parse_line(&line)?);
+                        break;
+                    }
+                }
+            }
+        }
+        Some(ArchivedDay { header, site: parse_line(&site)?, rows })
     }
 
     /// Returns whether a day has a file that is damaged or unreadable.

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use super::{Audience, Report, TargetReport, sender_lines};
-use crate::fleet::{Fleet, Selection};
+use crate::fleet::{CatalogueTarget, Fleet, Selection};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::window::Outage;
 use crate::model::maintenance::{Pattern, Span};
@@ -47,9 +47,8 @@ impl Report {
             self.targets.iter().map(|target| (&target.name, target)).collect();
         for outage in &mut self.outages {
             let known = catalogue.get(&targets[&outage.target].label);
-            let is_job = known.is_some_and(|known| !known.used_network_at(outage.from));
-            let cause = outage.cause.as_ref().map(|cause| in_plain_words(cause, is_job));
-            *outage = Outage { cause, ..outage.anonymous(&outage.target) };
+            *outage =
+                Outage { cause: in_plain_words(outage, known), ..outage.anonymous(&outage.target) };
         }
         for entry in &mut self.maintenance {
             entry.comment = None;
@@ -90,9 +89,11 @@ impl Report {
     }
 }
 
-/// Replaces the message of `failure`, which may have addresses and text from a server.
-fn in_plain_words(failure: &Failure, is_job: bool) -> Failure {
-    let Failure { why, ref text } = *failure;
+/// Returns the cause of an outage of `target` without its message, which may have addresses and text
+/// from a server.
+pub fn in_plain_words(outage: &Outage, target: Option<&CatalogueTarget>) -> Option<Failure> {
+    let Failure { why, ref text } = *outage.cause.as_ref()?;
+    let is_job = target.is_some_and(|target| !target.used_network_at(outage.from));
     let reason = if is_job { Reason::of_heartbeat(why) } else { Reason::of_probe(why, text) };
-    Failure { why, text: reason.for_customer().to_string() }
+    Some(Failure { why, text: reason.for_customer().to_string() })
 }

@@ -12,6 +12,7 @@
 //! `build` computes one [`Report`], and every format is rendered from that value.
 
 pub mod account;
+mod chart;
 mod comments;
 mod customer;
 pub mod finality;
@@ -45,6 +46,8 @@ use crate::model::stats::{Ratio, Spans};
 use crate::model::{Certificate, Goal, Name, Wall};
 
 pub use super::statistics::ProbeCounts;
+pub use chart::ReportChart;
+pub use customer::in_plain_words;
 pub use provider::site_history;
 pub use request::{Format, ReportRequest, UnobservedRule};
 pub use subject::Subject;
@@ -157,6 +160,8 @@ pub struct Report {
     pub sites: Vec<SiteReport>,
     /// The measurements of the provider's line. Other reports have none.
     pub samples: LineSamples,
+    /// Only an HTML report on one target has a chart.
+    pub chart: Option<ReportChart>,
     /// The agents for which some records in the report's period have been deleted. Each is paired
     /// with the time of its oldest remaining record.
     pub deleted: Vec<(Name, Wall)>,

@@ -97,6 +97,12 @@ impl Subject {
             _ => build(data, fleet, request.for_customer(fleet, &self.patterns), selection)?,
         };
         report.add_unfinished_minutes(&unfinished_minutes(&report), selection);
-        Ok(if customer.is_some() { report.for_customer(fleet, selection) } else { report })
+        if customer.is_some() {
+            report = report.for_customer(fleet, selection);
+        }
+        if format == Format::Html {
+            report.add_chart(data, fleet, selection)?;
+        }
+        Ok(report)
     }
 }

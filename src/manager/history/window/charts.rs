@@ -1,19 +1,33 @@
-//! The bars of a target's charts: its uptime and probe counts for each hour or day.
+//! The bars of a target's charts: its uptime, its probe counts, and whether it lost packets.
 
 use super::HistoryWindow;
 use super::long_term::days::Days;
 use crate::fleet::Selection;
+use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::packet_loss::{highest_loss, was_lossy};
+use crate::manager::evaluate::quorum::agreed_loss;
+use crate::manager::evaluate::site::QualitySummary;
+use crate::manager::evaluate::timeline::periods_in;
 use crate::manager::history::uptime::Uptime;
 use crate::manager::store::archive::{DAY_MS, Day};
 use crate::model::maintenance::Span;
+use crate::model::stats::Ratio;
+use crate::model::stats::buckets::{Bucket, Grid};
 use crate::model::stats::charts::{Charts, Probes, Series};
-use crate::model::{Name, Wall};
+use crate::model::{DownWhen, Name, Wall};
+
+/// The packet loss that pages point out, in hundredths of a percent.
+pub const NOTABLE_LOSS: u64 = 200;
+/// The number of lost packets that it takes to mark a bar.
+const LOST_MIN: u64 = 4;
 
 /// One bar of a chart: a target's uptime and probe counts for an hour or a day.
 #[derive(Debug, Clone, Default)]
 pub struct Bar {
     pub uptime: Uptime,
     pub probes: Probes,
+    /// Whether the target was lossy, or lost notably many packets or probes.
+    pub is_poor: bool,
 }
 
 impl Bar {
@@ -25,13 +39,42 @@ impl Bar {
             uptime.known_ms = DAY_MS;
             uptime.down_ms = (DAY_MS * u64::from(probes.lost)).div_ceil(probes.probes.into());
         }
-        Bar { uptime, probes }
+        Bar { uptime, probes, is_poor: has_many_failures(probes) }
     }
 
     pub fn merge(&mut self, other: &Bar) {
         self.uptime.merge(&other.uptime);
         self.probes.add(other.probes);
+        self.is_poor |= other.is_poor;
     }
+}
+
+/// Returns whether several probes failed, and at least 1 %.
+fn has_many_failures(probes: Probes) -> bool {
+    probes.lost > 1 && u64::from(probes.lost) * 100 >= u64::from(probes.probes)
+}
+
+/// Returns whether one agent's `counts` make a bar poor, although the agent's line lost the
+/// fraction `line_loss` of its packets meanwhile.
+fn is_poor(counts: &Bucket, line_loss: f64) -> bool {
+    // The line explains up to twice its own loss, and what chance adds to that.
+    let beyond_line = |lost: u64, total: u64| {
+        let expected = total as f64 * line_loss;
+        let excess = lost as f64 - expected;
+        if excess > expected + 3.0 * expected.sqrt() { excess.round() as u64 } else { 0 }
+    };
+    let Bucket { probes, loss: Ratio(lost, sent), .. } = *counts;
+    let lost = beyond_line(lost, sent);
+    let failed = beyond_line(probes.lost.into(), probes.probes.into()) as u32;
+    (lost >= LOST_MIN && Ratio(lost, sent).hundredths() >= Some(NOTABLE_LOSS))
+        || has_many_failures(Probes { lost: failed, ..probes })
+}
+
+/// Returns the fraction of packets that an agent's network loses on the way to a target.
+fn loss_on_the_way(line: &QualitySummary, is_in_lan: bool) -> f64 {
+    // Unconfirmed loss may be that of the target itself.
+    let applies = !line.is_unconfirmed() && (!is_in_lan || line.lan_explains_loss());
+    if applies && line.loss().0 > 0 { line.loss().fraction() } else { 0.0 }
 }
 
 impl HistoryWindow<Charts> {
@@ -47,14 +90,15 @@ impl HistoryWindow<Charts> {
         let mut totals = vec![Probes::default(); by.size().1];
         let agents = self.agents_of(target).filter(|name| agent.is_none_or(|agent| agent == *name));
         for counts in agents.flat_map(|agent| self.counts(target, agent, selection)) {
-            for (sum, probes) in totals.iter_mut().zip(counts.probes(by, now)) {
+            for (sum, probes) in totals.iter_mut().zip(counts.counts(by, now).map(|bar| bar.probes))
+            {
                 sum.add(probes);
             }
         }
         totals
     }
 
-    /// Returns a target's uptime and probe counts per hour or day.
+    /// Returns a target's bars for the buckets of `grid`, overall or as `agent` saw them.
     ///
     /// For a day whose records have been deleted, the uptime is estimated from the saved probe
     /// counts.
@@ -62,46 +106,80 @@ impl HistoryWindow<Charts> {
         &self,
         target: &Name,
         agent: Option<&Name>,
-        by: Series,
+        grid: Grid,
         now: Wall,
         selection: &Selection,
     ) -> Vec<Bar> {
-        let has_saved_days = by == Series::Days && agent.is_none();
-        let daily_counts =
-            if has_saved_days { self.days(target, now, selection) } else { Days::new() };
-        let first_index = by.begins(now).0 / by.size().0;
-        let mut bars = self.uptime_bars(target, agent, by.begins(now), by.size(), now, selection);
-        let counted = (first_index..).zip(self.probes(target, agent, by, now, selection));
-        for (bar, (index, probes)) in bars.iter_mut().zip(counted) {
-            bar.probes = probes;
-            let is_empty = probes.probes == 0 && bar.uptime.known_ms == 0;
-            if let Some(saved) = daily_counts.get(&index).filter(|_| is_empty) {
+        let mut bars = vec![Bar::default(); grid.count];
+        // Look up the state changes and the target's settings once, rather than for each bar.
+        let Some(scoped) = self.scope.targets.get(target) else { return bars };
+        let Some(known) = self.scope.catalogue.get(target) else { return bars };
+        let changes = self.changes(target, agent, grid.from, selection);
+        let slow = periods_in(&changes, &[State::Slow]);
+        let agents = self.agents_of(target).filter(|name| agent.is_none_or(|agent| agent == *name));
+        let views = Vec::from_iter(agents.map(|it| self.judged(target, it, grid, now, selection)));
+        let has_saved_days = grid.bucket_ms == DAY_MS && agent.is_none();
+        let saved = if has_saved_days { self.days(target, now, selection) } else { Days::new() };
+
+        for (index, (bar, span)) in bars.iter_mut().zip(grid.buckets()).enumerate() {
+            let span = Span { until: span.until.min(now), ..span };
+            bar.uptime = Uptime::new(span, &scoped.excluded, &changes);
+            let views = views.iter().map(|view| view[index]).filter(|(it, _)| it.probes.probes > 0);
+            views.clone().for_each(|(counts, _)| bar.probes.add(counts.probes));
+
+            let rules = known.rules.at(span.until);
+            if views.clone().any(|(_, is_poor)| is_poor) {
+                let votes = views.clone().map(|(_, is_poor)| Ratio(is_poor.into(), 1));
+                let down_when = if agent.is_some() { DownWhen::Any } else { rules.down_when };
+                bar.is_poor = agreed_loss(down_when, votes).0 > 0;
+            }
+            if slow.overlaps(span) {
+                bar.is_poor |= was_lossy(rules, highest_loss(views.map(|(counts, _)| counts.loss)));
+            }
+            let is_empty = bar.probes.probes == 0 && bar.uptime.known_ms == 0;
+            if let Some(saved) = saved.get(&Day::of(span.from).0).filter(|_| is_empty) {
                 *bar = Bar::estimated(*saved);
             }
+            bar.is_poor &= !rules.ignores_loss;
         }
         bars
     }
 
-    /// Returns `count` bars of `bar_ms` each from the time `begins`, without probe counts.
-    pub fn uptime_bars(
+    /// Returns one agent's counts for each bucket of `grid`, and whether they make it poor. Buckets that
+    /// no series has get the counts of the bars that they touch.
+    fn judged(
         &self,
         target: &Name,
-        agent: Option<&Name>,
-        begins: Wall,
-        (bar_ms, count): (u64, usize),
+        agent: &Name,
+        grid: Grid,
         now: Wall,
         selection: &Selection,
-    ) -> Vec<Bar> {
-        let mut bars = vec![Bar::default(); count];
-        // Look up the state changes and the target's settings once, rather than for each bar.
-        let Some(scoped) = self.scope.targets.get(target) else { return bars };
-        let changes = self.changes(target, agent, begins, selection);
-        for (index, bar) in (0..).zip(&mut bars) {
-            let from = Wall(begins.0 + index * bar_ms);
-            let span = Span { from, until: Wall(from.0 + bar_ms).min(now) };
-            bar.uptime = Uptime::new(span, &scoped.excluded, &changes);
+    ) -> Vec<(Bucket, bool)> {
+        let same = Series::ALL.into_iter().find(|series| series.grid(now) == grid);
+        let finest = Series::ALL.into_iter().find(|series| series.begins(now) <= grid.from);
+        let series = same.or(finest).unwrap_or(Series::Days);
+        let bars = series.grid(now);
+
+        let mut judged = vec![(Bucket::default(), false); grid.count];
+        for counts in self.counts(target, agent, selection) {
+            for (span, mut bar) in bars.buckets().zip(counts.counts(series, now)) {
+                if same.is_none() {
+                    // The failures of an outage would mark the buckets beside it.
+                    bar.probes.lost = 0;
+                }
+                judged[grid.indices(span)].iter_mut().for_each(|(sum, _)| sum.merge(&bar));
+            }
         }
-        bars
+        if judged.iter().any(|(counts, _)| is_poor(counts, 0.0)) {
+            let line = self.line_chart(agent, series.size(), now);
+            let is_in_lan = self.is_in_lan_of(target, agent) == Some(true);
+            for ((counts, verdict), span) in judged.iter_mut().zip(grid.buckets()) {
+                let mut quality = QualitySummary::default();
+                line[bars.indices(span)].iter().for_each(|part| quality.merge(part));
+                *verdict = is_poor(counts, loss_on_the_way(&quality, is_in_lan));
+            }
+        }
+        judged
     }
 
     /// Returns the earliest time at which the target had a known state (up, slow or down).
@@ -132,9 +210,32 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_bar_is_poor_from_two_percent_and_four_packets_that_the_line_does_not_explain() {
+        for (lost, sent, failed, line_loss, expected) in [
+            (7, 360, 0, 0.0, false),
+            (8, 360, 0, 0.0, true),
+            (3, 15, 0, 0.0, false),
+            (4, 16, 0, 0.0, true),
+            (12, 360, 0, 0.002, true),
+            (18, 360, 0, 0.03, false),
+            (60, 360, 9, 0.12, false),
+            (108, 360, 9, 0.03, true),
+            // Failed probes count too, because most checks can't tell what was lost.
+            (0, 24, 1, 0.0, false),
+            (0, 24, 2, 0.0, true),
+            (0, 8_640, 86, 0.0, false),
+            (0, 8_640, 87, 0.0, true),
+        ] {
+            let probes = Probes { probes: sent as u32, lost: failed };
+            let counts = Bucket { probes, loss: Ratio(lost, sent), spread: None };
+            assert_eq!(is_poor(&counts, line_loss), expected, "{counts:?}, {line_loss}");
+        }
+    }
+
+    #[test]
     fn a_day_with_only_probe_counts_weighs_as_much_as_a_measured_day() {
         let uptime = Uptime { known_ms: DAY_MS, ..Uptime::default() };
-        let mut total = Bar { uptime, probes: Probes { probes: 1440, lost: 0 } };
+        let mut total = Bar { uptime, probes: Probes { probes: 1440, lost: 0 }, is_poor: false };
         total.merge(&Bar::estimated(Probes { probes: 1440, lost: 720 }));
         total.merge(&Bar::estimated(Probes::default()));
         assert_eq!(total.uptime.known_ms, 2 * DAY_MS);

@@ -104,35 +104,28 @@ impl<C: Statistics> HistoryWindow<C> {
         Ok(history)
     }
 
-    /// Widens an evaluated period to include `agents`, or all agents if that is `None`.
-    pub fn add_agents(&mut self, agents: Option<BTreeSet<Name>>) -> Result<()> {
-        self.read_more(agents)?;
-        if self.listed_row_count.is_none() { self.add_witnesses() } else { Ok(()) }
-    }
-
     /// Evaluates the period, and widens it if only other agents can tell whether a site has lost a target.
     fn add_witnesses(&mut self) -> Result<()> {
         self.update_timelines(self.scope.read.until);
-        self.read_more(Some(self.missing_witnesses().into_iter().collect()))?;
+        self.read_more(self.missing_witnesses().into_iter().collect())?;
         self.update_timelines(self.scope.read.until);
         self.date_long_failures()
     }
 
-    /// Reads those of `agents` that are not in the scope yet. After a failure, it has those that were read.
-    fn read_more(&mut self, agents: Option<BTreeSet<Name>>) -> Result<()> {
+    /// Reads those of `agents` that are not in the scope yet.
+    fn read_more(&mut self, agents: BTreeSet<Name>) -> Result<()> {
         let Some(known) = &self.scope.agents else { return Ok(()) };
-        if agents.as_ref().is_some_and(|agents| agents.is_subset(known)) {
+        if agents.is_subset(known) {
             return Ok(());
         }
         self.listed_row_count = None;
         for machines in histories(&self.data, &self.scope.catalogue)?.chunk_by(|a, b| a.0 == b.0) {
             let agent = &machines[0].0;
-            if !self.scope.has_agent(agent) && agents.as_ref().is_none_or(|it| it.contains(agent)) {
+            if !self.scope.has_agent(agent) && agents.contains(agent) {
                 self.read_agent(machines, self.scope.read.until, &mut |_, _, _, _| {})?;
-                self.scope.agents.get_or_insert_default().insert(agent.clone());
             }
         }
-        self.scope.agents = self.scope.agents.take().zip(agents).map(|(old, new)| &old | &new);
+        self.scope.agents.get_or_insert_default().extend(agents);
         Ok(())
     }
 }

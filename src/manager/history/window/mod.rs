@@ -35,7 +35,7 @@ use crate::model::maintenance::Span;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{Id, Name, Wall};
 
-pub use charts::Bar;
+pub use charts::{Bar, NOTABLE_LOSS};
 pub use loading::oldest;
 pub(super) use long_term::LongTermFiles;
 pub use outages::{OUTAGES_MAX, Outage, closest_cause};

@@ -153,7 +153,11 @@ impl<'d> StoredHistory<'d> {
                 Some(evidence) => evidence,
                 None => evidence.insert(self.evidence(&scope.catalogue)?),
             };
-            match ArchivedDay::read(&self.archive, day) {
+            let narrow = scope.is_narrow.then(|| ArchivedDay::search(&self.archive, day, scope));
+            match narrow
+                .flatten()
+                .map_or_else(|| ArchivedDay::read(&self.archive, day), |it| Ok(Some(it)))
+            {
                 Ok(Some(day)) => self.add_day(past, day, scope, evidence, now)?,
                 Ok(None) => {}
                 Err(error) => log::line(error),
@@ -222,7 +226,8 @@ impl<'d> StoredHistory<'d> {
         let detailed = scope.detailed.and_then(|period| period.overlap(span));
         let recounted = match sources.remains(span, &evidence.inventory) {
             Remains::Complete => cut.or(detailed),
-            Remains::Summarised => detailed,
+            // The latencies that stand in for a summary would invent a spread.
+            Remains::Summarised => detailed.filter(|_| scope.bucket_ms.is_none()),
             Remains::Incomplete => None,
         };
         past.has_hourly_figures |= cut.is_some() && recounted.is_none();

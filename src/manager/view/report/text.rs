@@ -281,7 +281,7 @@ impl Report {
         fitted_table(["TIME", "UP", "DOWN", "EXCLUDED", "UNOBSERVED", "WHY"], rows, &[], width)
     }
 
-    /// Lists the targets that lost many packets, or had failed probes outside outages.
+    /// Lists the targets that lost many packets, or had failed probes outside outages, worst first.
     fn failed_probes_table(&self, width: usize) -> String {
         let mut rows = Vec::new();
         for row in self.rows() {
@@ -290,14 +290,20 @@ impl Report {
             let answered = Ratio(counted.succeeded(), counted.succeeded() + failed);
             let is_lossy = counted.loss.hundredths() >= Some(LOSS_LISTED_MIN);
             if (is_lossy || failed > 0) && *heartbeat_polls == 0 {
-                rows.push([
-                    self.row_title(row),
-                    format_count(failed),
-                    or_dash(answered.missing().map(|share| format!("{} %", percent(share)))),
-                    or_dash(counted.loss.short_percent()),
-                ]);
+                let worst = answered.missing().max(counted.loss.hundredths());
+                rows.push((
+                    Reverse(worst),
+                    [
+                        self.row_title(row),
+                        format_count(failed),
+                        or_dash(answered.missing().map(|share| format!("{} %", percent(share)))),
+                        or_dash(counted.loss.short_percent()),
+                    ],
+                ));
             }
         }
+        rows.compact_sort_by_key(|(worst, _)| *worst);
+        let rows = rows.into_iter().map(|(_, cells)| cells).collect();
         fitted_table(["FAILED PROBES", "COUNT", "PART", "PACKET LOSS"], rows, &[], width)
     }
 

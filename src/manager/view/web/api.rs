@@ -285,19 +285,26 @@ pub fn requested_window(
     default_length: Duration,
     zone: &Zone,
 ) -> Result<Span> {
-    let until = time_parameter(request, "until", view.now, zone)?.unwrap_or(view.now).min(view.now);
-    let from =
-        time_parameter(request, "since", view.now, zone)?.unwrap_or(until.before(default_length));
+    parse_window(["since", "until"].map(|name| request.query(name)), default_length, view.now, zone)
+}
+
+/// Like [`requested_window`], for the values of the two parameters. Each is an absolute time or an age.
+pub fn parse_window(
+    [since, until]: [Option<&str>; 2],
+    default_length: Duration,
+    now: Wall,
+    zone: &Zone,
+) -> Result<Span> {
+    let parse = |name, text: Option<&str>| {
+        let time = text.map(|text| zone.parse_time(text, now));
+        time.transpose().map_err(|expected| bad_request(name, &expected))
+    };
+    let until = parse("until", until)?.unwrap_or(now).min(now);
+    let from = parse("since", since)?.unwrap_or(until.before(default_length));
     if from >= until {
         return Err(bad_request("since", "expected a time before until"));
     }
     Ok(Span { from, until })
-}
-
-/// Parses a query parameter as an absolute time or an age. Returns `None` if it is absent.
-fn time_parameter(request: &Request, name: &str, now: Wall, zone: &Zone) -> Result<Option<Wall>> {
-    let time = request.query(name).map(|text| zone.parse_time(text, now));
-    time.transpose().map_err(|expected| bad_request(name, &expected))
 }
 
 /// Parses what a silence is for: a target's name or pseudonym, `group:NAME` or `agent:NAME`.

@@ -13,7 +13,7 @@ use crate::base::time_zone::Zone;
 use crate::manager::board::{State, TargetStatus};
 use crate::manager::history::trends::Bar;
 use crate::manager::history::uptime::Uptime;
-use crate::manager::history::window::Outage;
+use crate::manager::history::window::{NOTABLE_LOSS, Outage};
 use crate::manager::view::chart_axes::format_ms;
 use crate::manager::view::locations::{
     StateClass, certificate_remarks, class, current_latency, describe_missing_agents,
@@ -87,11 +87,12 @@ fn state_label(view: &View, status: &TargetStatus<'_>) -> Html {
     }
 }
 
-/// Returns the notes on a target's failure and certificate, which are for the operator. The error,
-/// if there is one, comes first.
+/// Returns the notes on a target's failure and certificate. The error, if there is one, comes first. Others
+/// than the operator get only the loss of a lossy target, or the cause that their view has.
 pub fn own_notes(view: &View, status: &TargetStatus<'_>) -> Vec<String> {
     let (Some(operator), Some(target)) = (&view.operator, view.find(status.name.as_str())) else {
-        return Vec::new();
+        let has_reason = status.is_lossy || (status.state == State::Down && status.why.is_some());
+        return Vec::from_iter(reason(status).filter(|_| has_reason));
     };
 
     // The state of a job that is waiting says all that its error does.
@@ -311,7 +312,8 @@ impl<'v> Table<'v> {
         };
         page.html += html!(
             "<div class=\"headings\">{}<span class=\"state\"></span><span class=\"latency\">ms now</span>\
-             <span class=\"p50\">p50</span><span class=\"p95\">p95</span>",
+             <span class=\"p50\">p50</span><span class=\"p95\">p95</span>\
+             <span class=\"recent-loss\">loss</span>",
             first
         );
         // These change together with the rows as the history grows.
@@ -377,6 +379,16 @@ impl<'v> Table<'v> {
         // While the target doesn't respond, its latest successes are from before the outage.
         let is_responding = status.state.responds();
         let recent = |us: Option<u64>| if is_responding { format_ms(us) } else { String::new() };
+        let loss = match agent {
+            _ if !is_responding => None,
+            Some(_) => status.loss.short_percent(),
+            None => status
+                .own_loss
+                .short_percent()
+                .filter(|_| status.own_loss.hundredths() >= Some(NOTABLE_LOSS)),
+        };
+        let loss =
+            loss.map(|share| if share == "0%" { element("i", share) } else { Html::text(share) });
 
         let cells = [
             ("th scope=\"row\" class=\"marker\"", heading),
@@ -384,6 +396,7 @@ impl<'v> Table<'v> {
             ("td class=\"latency\"", latency.unwrap_or_default()),
             ("td class=\"p50\"", Html::text(recent(status.latest.p50_us))),
             ("td class=\"p95\"", Html::text(recent(status.latest.p95_us))),
+            ("td class=\"recent-loss\"", loss.unwrap_or_default()),
             ("td class=\"day\"", day),
             ("td class=\"month\"", month),
             ("td class=\"strip\"", self.strip(status, agent, summary.since)),
@@ -412,7 +425,7 @@ pub fn table_head() -> Html {
     html!(
         "<table class=\"targets\"><thead class=\"screen-reader\"><tr>\
          <th>Name<th>State<th>Latency now, ms<th class=\"p50\">p50<th class=\"p95\">p95\
-         <th class=\"day\" aria-labelledby=\"day-heading\">uptime 24 h\
+         <th>Recent loss<th class=\"day\" aria-labelledby=\"day-heading\">uptime 24 h\
          <th aria-labelledby=\"month-heading\">uptime<th>Latest</thead><tbody>"
     )
 }

@@ -8,19 +8,19 @@
 //! [`View`], which holds what the client may see.
 
 mod api;
-mod chart_range;
 mod components;
 mod events;
-mod latency_chart;
 mod live;
 mod metrics;
 pub mod open_problems;
 mod outages;
 mod own_sites;
 mod page;
+mod period;
 mod problems;
 mod public_names;
 mod query;
+mod ranking;
 mod redirect;
 mod report;
 mod silence;
@@ -29,7 +29,7 @@ mod sites;
 mod status_page;
 mod strip;
 mod target_page;
-mod time_range;
+mod totals;
 mod verdict;
 mod view;
 
@@ -47,6 +47,7 @@ use crate::sys::threads::lock;
 
 use crate::fleet::Fleet;
 use crate::manager::board::Snapshot;
+use crate::manager::history::chart_data::ChartReader;
 use crate::manager::history::trends::Trends;
 use crate::manager::runtime::Core;
 use crate::model::{Name, Wall};
@@ -66,6 +67,7 @@ const PAGES_MAX: usize = 16;
 struct Web {
     core: Arc<Core>,
     trends: Arc<Trends>,
+    charts: Arc<ChartReader>,
     access: Arc<Access>,
     started: Wall,
     views: Mutex<Vec<Arc<View>>>,
@@ -142,6 +144,7 @@ impl Web {
     fn new(core: &Arc<Core>, trends: Arc<Trends>, access: Arc<Access>) -> Web {
         Web {
             core: Arc::clone(core),
+            charts: Arc::new(ChartReader::new(Arc::clone(&trends))),
             trends,
             access,
             started: core.now(),

@@ -40,6 +40,7 @@ const SCRIPT: &str = concat!(
     include_str!("script/live.js"),
     include_str!("script/filter.js"),
     include_str!("script/bars.js"),
+    include_str!("script/chart.js"),
     include_str!("script/silence.js"),
 );
 /// The key of the outline among a page's [`Parts`].

@@ -7,15 +7,14 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use super::components::UptimeSummary;
+use super::totals::Totals;
 use crate::base::sort::CompactSort;
 use crate::base::text::hex;
 use crate::base::units::HostPort;
 use crate::fleet::{Catalogue, CatalogueTarget, Fleet, FleetTarget, PageSettings, Selection};
 use crate::manager::board::Event;
-use crate::manager::history::trends::Cached;
 use crate::model::alert::{Change, Subject};
 use crate::model::key::Identity;
 use crate::model::maintenance::{Span, any_matches};
@@ -37,10 +36,9 @@ pub struct DisplayNames {
     /// Maps a target's public name to its name in the fleet file. Targets whose two names are the
     /// same are omitted.
     pub fleet_names: HashMap<Name, Name>,
-    /// The combined uptime of all targets.
-    pub total_uptime: Mutex<Cached<UptimeSummary>>,
-    /// The combined uptime of the publicly visible targets.
-    pub public_uptime: Mutex<Cached<UptimeSummary>>,
+    /// The figures that cover all targets, and those that cover the publicly visible ones.
+    pub totals: Totals,
+    pub public_totals: Totals,
 }
 
 impl DisplayNames {

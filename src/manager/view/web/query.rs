@@ -1,12 +1,25 @@
 //! The parameters of a page request. They are all in the URL, so that any view can be shared as a
 //! link.
 
-use super::time_range::ChartRange;
+use super::ranking::Ranking;
 use super::{ListedTarget, View};
 use crate::base::html::{Html, ToHtml, html};
+use crate::base::keyword::words;
 use crate::manager::view::locations::StateClass;
+use crate::model::Name;
 use crate::model::stats::charts::Series;
 use crate::net::http::request::{Request, percent_encode};
+
+words! {
+    /// A period that ends now.
+    pub enum ChartRange {
+        Hour = "1h",
+        Day = "24h",
+        Week = "7d",
+        Month = "30d",
+        Year = "1y",
+    }
+}
 
 /// What a page is about.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -22,7 +35,16 @@ pub struct Query {
     pub topic: Topic,
     /// The time range of the chart, or `None` to choose one automatically.
     pub range: Option<ChartRange>,
-    /// Lower-case text to search for in names, addresses, groups and tags.
+    /// The start and the end of the chart's period as the user has typed them. They replace the range.
+    pub since: Option<String>,
+    pub until: Option<String>,
+    /// The only agent in a target's chart.
+    pub agent: Option<String>,
+    /// Whether the list of outages or incidents is shown whole.
+    pub lists_all: bool,
+    /// The figure by which targets are listed across groups, worst first.
+    pub sort: Option<Ranking>,
+    /// Lower-case words to search for in names, addresses, groups and tags.
     pub search: String,
     /// Show only the targets whose state is in this category.
     pub state: Option<StateClass>,
@@ -44,12 +66,17 @@ impl Query {
         } else {
             Topic::Fleet
         };
-        let range = request.query("range");
+        let text = |name| request.query(name).map(str::to_string);
         let by_day = request.query("by") == Some(Series::Days.as_str());
         let page = request.query("page").and_then(|text| text.parse().ok());
         Query {
             topic,
-            range: ChartRange::all().find(|known| Some(known.as_str()) == range),
+            range: request.query("range").and_then(ChartRange::from_word),
+            since: text("since"),
+            until: text("until"),
+            agent: text("agent"),
+            lists_all: request.query("all") == Some("true"),
+            sort: request.query("sort").and_then(Ranking::from_word),
             search: request.query("q").unwrap_or_default().trim().to_lowercase(),
             state: request.query("state").and_then(StateClass::from_word),
             by: if by_day { Series::Days } else { Series::Hours },
@@ -58,22 +85,28 @@ impl Query {
         }
     }
 
-    /// Returns an HTML link to page number `page` that keeps the current filters. `by` selects the
-    /// period that each uptime bar covers, and `text` is the link text.
-    pub fn link(&self, page: usize, by: Series, text: impl ToHtml) -> Html {
-        let is_current = page == self.page && by == self.by;
-        let current = if is_current { html!(" aria-current=\"true\"") } else { html!("") };
-        let search = percent_encode(&self.search);
+    /// Returns the address of the status page for this query.
+    pub fn href(&self) -> String {
+        let Query { by, page, .. } = self;
         let state = self.state.map_or("", StateClass::as_str);
-        let query = format!("by={by}&page={page}&state={state}&q={search}");
-        html!("<a href=\"?{}\"{}>{}</a>", query, current, text)
+        let sort = self.sort.map_or_default(|sort| format!("&sort={sort}"));
+        format!("?by={by}&page={page}&state={state}&q={}{sort}", percent_encode(&self.search))
+    }
+
+    /// Formats a link from this status page to the one for the query that `change` makes of it.
+    pub fn link(&self, text: impl ToHtml, change: impl FnOnce(&mut Query)) -> Html {
+        let mut other = Query { page: 1, ..self.clone() };
+        change(&mut other);
+        let is_current = other == *self;
+        let current = if is_current { html!(" aria-current=\"true\"") } else { html!("") };
+        html!("<a href=\"{}\"{}>{}</a>", other.href(), current, text)
     }
 
     pub fn has_filter(&self) -> bool {
         self.state.is_some() || !self.search.is_empty()
     }
 
-    /// Returns whether a target passes the state filter and the text search.
+    /// Returns whether a target passes the state filter and has every word of the search.
     pub fn matches(&self, view: &View, target: &ListedTarget) -> bool {
         let is_silenced_match =
             self.state == Some(StateClass::Muted) && target.overall.is_silenced();
@@ -85,14 +118,11 @@ impl Query {
         }
 
         let labels = view.group(target).into_iter().chain(view.tags(target));
-        let mut names = [view.display_name(target)].into_iter().chain(labels);
-        names.any(|name| self.matches_text(name.as_str()))
-            || self.matches_text(view.title_of(view.display_name(target)))
-            || view.section_title(&target.section).is_some_and(|title| self.matches_text(&title))
-            || view.address(target).is_some_and(|address| self.matches_text(&address))
-    }
-
-    fn matches_text(&self, text: &str) -> bool {
-        text.to_lowercase().contains(&self.search)
+        let names = [view.display_name(target)].into_iter().chain(labels).map(Name::to_string);
+        let others = [view.section_title(&target.section), view.address(target)];
+        let mut texts = Vec::from_iter(names.chain(others.into_iter().flatten()));
+        texts.push(view.title_of_listed(target).to_string());
+        let text = texts.join("\n").to_lowercase();
+        self.search.split_whitespace().all(|word| text.contains(word))
     }
 }

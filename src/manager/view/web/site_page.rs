@@ -2,17 +2,15 @@
 
 use std::time::Duration;
 
-use super::chart_range::{add_chart, default_range};
 use super::components::{
-    format_elapsed_coarse, format_uptime, format_window, latency_tile, link, list_item,
-    list_or_message, tile, uptime_tiles,
+    format_elapsed_coarse, format_uptime, latency_tile, link, list_item, tile, uptime_tiles,
 };
 use super::page::Page;
+use super::period::{LISTED_DAYS, Period};
 use super::query::Query;
 use super::silence;
-use super::sites::further_notes;
+use super::sites::{KNOWN_DAYS, further_notes};
 use super::status_page::HOUR;
-use super::time_range::ChartRange;
 use super::view::OperatorView;
 use super::{ListedTarget, Result, View, not_found};
 use crate::base::html::{Html, definitions, element, html};
@@ -23,22 +21,18 @@ use crate::manager::board::{AgentStatus, RowStatus};
 use crate::manager::evaluate::site::LineState;
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
 use crate::manager::history::sites::SiteReport;
-use crate::manager::history::trends::last_days;
 use crate::manager::silences::site_pattern;
+use crate::manager::view::chart::Chart;
 use crate::manager::view::chart_axes::format_ms;
 use crate::manager::view::line::{
     describe_recovery, line_class, line_facts, line_hints, problem_sentence,
 };
-use crate::manager::view::line_chart;
 use crate::manager::view::locations::{StateClass, class};
 use crate::model::Name;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::{Pattern, selects_group};
-use crate::model::stats::year;
 use crate::model::wording::{NOT_MEASURED, SiteProblem, Status, describe_part};
 
-/// The number of days that the page covers.
-const DAYS: u32 = 30;
 const INCIDENTS_MAX: usize = 20;
 const ADDRESSES_MAX: usize = 10;
 /// Maximum number of devices, and of other targets, that are named.
@@ -52,12 +46,10 @@ const TARGETS_MAX: usize = 50;
 pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let agent =
         view.agents.iter().find(|agent| agent.name.as_str() == name).ok_or_else(not_found)?;
-    let site = view.site(agent, DAYS)?;
+    let site = view.site(agent, LISTED_DAYS)?;
     // A longer period shows the start of an incident that began earlier.
-    let known = view.site(agent, year::DAYS as u32)?;
-    let recent_from = last_days(DAYS, view.now).from;
+    let known = view.site(agent, KNOWN_DAYS)?;
     let mut incidents = known.incidents(view.now);
-    incidents.retain(|incident| incident.until.is_none_or(|until| until > recent_from));
     let since = site.since.unwrap_or(view.now);
     let age = view.now.since(since);
 
@@ -72,26 +64,32 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let has_new_incident = incidents
         .iter()
         .any(|incident| incident.until.is_none() && view.now.since(incident.from) < HOUR);
-    let range = query.range.unwrap_or(default_range(age, has_new_incident));
-    let time_axis = range.axis(since, view.now);
-    let mut buckets = view.line_chart(agent, range);
-    time_axis.clip(&mut buckets);
-    let year = (range == ChartRange::Year).then(|| view.site_of_year(agent)).transpose()?;
-    let mut bands = site.bands();
-    let mut heading = html!("Incidents");
-    if let Some(year) = &year {
-        bands.prepend(year.bands(), recent_from);
-        incidents.retain(|incident| incident.from > recent_from);
-        let earlier = year.incidents(view.now).into_iter().filter(|it| it.from <= recent_from);
-        incidents.splice(..0, earlier);
-        heading = html!("Incidents in the last year");
+    let start = view.site_start(known.since.unwrap_or(since));
+    let period = Period::new(view, query, start, has_new_incident)?;
+    let (data, known_from) = view.site_chart(agent, period.grid)?;
+    let mut bands = known.bands();
+    if let Some(earlier) = &data.earlier {
+        bands.prepend(earlier.bands(), known_from);
+        let is_old = |it: &SiteIncident<'_>| it.until.is_some_and(|until| until <= known_from);
+        incidents.retain(|incident| !is_old(incident));
+        incidents.splice(..0, earlier.incidents(view.now).into_iter().filter(is_old));
     }
-    let chart = line_chart::render(&time_axis, &buckets, &bands, &view.zone);
-    let first_seen = known.since.unwrap_or(since);
-    add_chart(&mut page, "Latency and packet loss", chart, range, view.now.since(first_seen));
+    period.add_chart(
+        &mut page,
+        &Chart::of_line(period.grid, &data.buckets, bands),
+        Html::default(),
+    );
 
-    let list = incident_list(view, year.as_ref().unwrap_or(&site), &incidents);
-    page.add_live_element("incidents", "section", "section", &[("h2", heading), ("section", list)]);
+    let listed = period.listed();
+    incidents
+        .retain(|it| it.from < listed.until && it.until.is_none_or(|until| until > listed.from));
+    let list = incident_list(view, &period, &site, &incidents);
+    page.add_live_element(
+        "incidents",
+        "section",
+        "section",
+        &[("h2", html!("Incidents")), ("section", list)],
+    );
 
     let facts = definitions([vec![("Agent", agent.name.to_string())], line_facts(agent)].concat());
     page.add_live_element(
@@ -233,32 +231,33 @@ fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> [Html; 5] {
     [day, week, month, latency, tile("Packet loss", share, note)]
 }
 
-/// Formats the latest incidents, newest first.
-fn incident_list(view: &View, site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {
-    let mut items = Html::default();
-    for incident in incidents.iter().rev().take(INCIDENTS_MAX) {
+/// Formats `incidents`, newest first.
+fn incident_list(
+    view: &View,
+    period: &Period<'_>,
+    site: &SiteReport,
+    incidents: &[SiteIncident<'_>],
+) -> Html {
+    let mut items = incidents.iter().rev().map(|incident| {
         let is_outage = matches!(incident.kind, IncidentKind::Outage(_));
         let class = if is_outage { StateClass::Down } else { StateClass::Slow };
-        let start = element("a class=\"marker\"", view.format_time(incident.from));
+        let start =
+            link("marker", &period.href_around(incident.span()), view.format_time(incident.from));
         let mut length = format_spaced_length(millis(incident.length));
         if incident.until.is_none() {
             length += ", ongoing";
         }
         let path = incident.describe_path().map(|path| element("small", path));
         let text = Html::text(incident.describe()) + path.unwrap_or_default();
-        items += list_item(class, start, element("time", length), text);
-    }
+        list_item(class, start, element("time", length), text)
+    });
     let if_empty = if site.was_never_measured() {
         format!("None are known, because the line was {NOT_MEASURED}.")
     } else {
-        let age = view.now.since(site.since.unwrap_or(view.now));
-        format!("None in {}.", format_window(year::DAYS as u64, age))
+        format!("None {}.", period.describe_listed())
     };
-    let mut list = list_or_message(items, &if_empty);
-    if incidents.len() > INCIDENTS_MAX {
-        list += html!("<p>and {} more</p>", incidents.len() - INCIDENTS_MAX);
-    }
-    let links = [7, DAYS].map(|days| {
+    let list = period.list(&mut items, INCIDENTS_MAX, &if_empty, "incidents");
+    let links = [7, LISTED_DAYS].map(|days| {
         html!(
             "<a href=\"../report?since={}d&amp;target=agent:{}\">{} days</a>",
             days,

@@ -19,6 +19,7 @@ use crate::manager::board::AgentStatus;
 use crate::manager::evaluate::site::{LineState, SiteOutage};
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident};
 use crate::manager::history::sites::{SiteReport, newest_outages};
+use crate::manager::history::trends::last_days;
 use crate::manager::view::chart_axes::format_ms;
 use crate::manager::view::line::{
     REMEDY, current_loss, good_since, has_problem, line_class, site_rank, site_state,
@@ -39,15 +40,27 @@ const NAMED_MAX: usize = 3;
 /// Maximum number of site outages on the page.
 const OUTAGES_MAX: usize = 10;
 
+/// The number of days for which the outages of a site are known without reading the archive.
+pub const KNOWN_DAYS: u32 = 366;
+
 /// Returns the recent availability of each agent's location.
 pub fn recent(view: &View) -> Vec<SiteReport> {
     view.sites(Span { from: view.now.before(RECENT), until: view.now })
 }
 
+/// Returns a longer history of each site, if the bars need that, or an incident began before the `months`.
+pub fn longer(table: &Table<'_>, months: &[SiteReport]) -> Option<Vec<SiteReport>> {
+    let view = table.view;
+    let from = view.now.before(RECENT);
+    let is_cut = |site: &SiteReport| site.incidents(view.now).iter().any(|it| it.from <= from);
+    let is_needed = table.scale.begins(view.now) < from || months.iter().any(is_cut);
+    is_needed.then(|| view.sites(last_days(KNOWN_DAYS, view.now)))
+}
+
 struct SiteRow<'v> {
     id: String,
     agent: &'v AgentStatus,
-    /// The site's history in the last month, and in the time of its bars if that is longer.
+    /// The site's history in the last month, and the [`longer`] one.
     month: &'v SiteReport,
     history: &'v SiteReport,
     /// The incidents that the bars show, oldest first.
@@ -55,11 +68,10 @@ struct SiteRow<'v> {
 }
 
 /// Adds a row for each site: first those with a problem, and then those with the most recent trouble.
-pub fn add_rows(page: &mut Page, table: &Table<'_>, sites: &[SiteReport]) {
+pub fn add_rows(page: &mut Page, table: &Table<'_>, sites: &[SiteReport], longer: &[SiteReport]) {
     let view = table.view;
     let shown = Span { from: table.scale.begins(view.now), until: view.now };
-    let longer = if view.now.since(shown.from) > RECENT { view.sites(shown) } else { Vec::new() };
-    let [months, longer] = [sites, &longer]
+    let [months, longer] = [sites, longer]
         .map(|all| HashMap::<_, _>::from_iter(all.iter().map(|site| (&site.name, site))));
     let unknown = SiteReport::default();
     let mut rows = Vec::new();
@@ -240,6 +252,7 @@ fn unmeasured_note(view: &View) -> Html {
 /// are any.
 pub fn add_outages(page: &mut Page, view: &View, sites: &[SiteReport]) {
     let mut outages = newest_outages(sites);
+    outages.retain(|(_, outage)| outage.until > view.now.before(RECENT));
     outages.compact_sort_by_key(|(site, outage)| site.end_of(outage).is_some());
     if outages.is_empty() {
         return;

@@ -1,5 +1,5 @@
 //! The status page: the overall status and current problems, then the sites and the targets by group
-//! (worst first), and recent events.
+//! or by a figure (worst first), and recent events.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -11,6 +11,7 @@ use super::components::{
 };
 use super::page::Page;
 use super::query::Query;
+use super::ranking::Ranking;
 use super::verdict::{self, ADD_COMMAND};
 use super::view::Section;
 use super::{ListedTarget, View, events, silence, sites};
@@ -18,12 +19,14 @@ use crate::base::hint;
 use crate::base::html::{Html, element, html};
 use crate::base::sort::CompactSort;
 use crate::base::text::{capitalise, format_list, truncate};
+use crate::base::units::pluralize;
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{OverallStatus, RowStatus, TargetStatus};
 use crate::manager::view::locations::{StateClass, class};
 use crate::manager::view::tally::Tally;
 use crate::model::stats::charts::Series;
 use crate::model::wording::{OTHER_TARGETS, SILENCED, Status};
+use crate::sys::threads::lock;
 
 /// The default number of targets per page. The page size is increased if more targets than this
 /// need attention.
@@ -51,6 +54,26 @@ struct TargetRow<'v> {
     target: &'v ListedTarget,
 }
 
+/// Where the matching targets of one section are.
+#[derive(Default)]
+struct Placement<'v> {
+    on_page: Vec<&'v ListedTarget>,
+    /// The number of targets on later pages, and the first of those pages.
+    later_count: usize,
+    next_page: Option<usize>,
+}
+
+impl<'v> Placement<'v> {
+    fn add(&mut self, target: &'v ListedTarget, page: usize, current_page: usize) {
+        if page == current_page {
+            self.on_page.push(target);
+        } else if page > current_page {
+            self.later_count += 1;
+            self.next_page = Some(self.next_page.map_or(page, |next| next.min(page)));
+        }
+    }
+}
+
 /// Renders the status page.
 pub fn render(view: &View, query: &Query) -> Page {
     let total = view.total_uptime();
@@ -60,8 +83,10 @@ pub fn render(view: &View, query: &Query) -> Page {
     verdict::add(&mut page, &table, query, &total);
 
     let sites = sites::recent(view);
-    if !view.lines().is_empty() && !query.has_filter() && query.page == 1 {
-        sites::add_rows(&mut page, &table, &sites);
+    let longer = sites::longer(&table, &sites);
+    let longer = longer.as_ref().unwrap_or(&sites);
+    if !view.lines().is_empty() && !query.has_filter() && query.sort.is_none() && query.page == 1 {
+        sites::add_rows(&mut page, &table, &sites, longer);
     }
     if !view.targets.is_empty() {
         add_targets(&mut page, &table, query);
@@ -77,7 +102,7 @@ pub fn render(view: &View, query: &Query) -> Page {
         page.add_live_element("receivers", "section", "section", &[("div", content)]);
     }
     if view.operator.is_some() || !view.lines().is_empty() {
-        sites::add_outages(&mut page, view, &sites);
+        sites::add_outages(&mut page, view, longer);
     }
 
     let has_site_outages = sites.iter().any(|site| !site.outages.is_empty());
@@ -110,44 +135,56 @@ pub fn needs_attention(overall: &OverallStatus) -> bool {
     class(overall) != StateClass::Up || overall.cert_due || overall.partial_outage_since.is_some()
 }
 
-/// Sorts targets by section, starting with the sections that have the worst problems.
-fn sort_by_section<'v>(
-    view: &View,
-    targets: impl Iterator<Item = &'v ListedTarget>,
-) -> Vec<&'v ListedTarget> {
-    let mut targets: Vec<&ListedTarget> = targets.collect();
-    let mut worst = BTreeMap::new();
-    for target in &targets {
-        let rank = worst.entry(&target.section).or_insert(target.rank());
-        *rank = target.rank().min(*rank);
+/// Returns the targets of each section, starting with the sections that have the worst problems.
+fn sections(view: &View) -> Vec<Vec<&ListedTarget>> {
+    let mut by_section: BTreeMap<&Section, Vec<&ListedTarget>> = BTreeMap::new();
+    for target in &view.targets {
+        by_section.entry(&target.section).or_default().push(target);
     }
-
-    targets.sort_by_cached_key(|target| {
-        let is_calm = target.overall.muted.is_some() || !needs_attention(&target.overall);
-        let within_section = (target.rank(), is_calm, view.display_name(target));
-        (worst[&target.section], &target.section, within_section)
-    });
-    targets
+    let mut sections = Vec::from_iter(by_section.into_values());
+    // The sorts are stable, so names and sections otherwise stay in their order.
+    for members in &mut sections {
+        members.sort_by_cached_key(|target| {
+            (target.rank(), target.overall.muted.is_some() || !needs_attention(&target.overall))
+        });
+    }
+    sections.compact_sort_by_key(|members| members[0].rank());
+    sections
 }
 
 /// Adds the targets that match the query and belong on the requested page. The search filter goes
 /// above them, and the pagination links below.
 fn add_targets(page: &mut Page, table: &Table<'_>, query: &Query) {
     let view = table.view;
-    let mut matching =
-        sort_by_section(view, view.targets.iter().filter(|target| query.matches(view, target)));
+    let sections = sections(view);
+    let mut matching = sections.concat();
+    matching.retain(|target| query.matches(view, target));
     add_filter_bar(page, query, table, matching.len());
 
-    // Put every target that needs attention on the first page.
-    matching.compact_sort_by_key(|target| !needs_attention(&target.overall));
-    let attention_count = matching.partition_point(|target| needs_attention(&target.overall));
-    let mut pages = matching.chunks(attention_count.clamp(ROWS_MAX, ENLARGED_ROWS_MAX));
-    let page_count = pages.len();
-    let targets =
-        sort_by_section(view, pages.nth(query.page - 1).unwrap_or_default().iter().copied());
-
-    add_groups(page, table, query, &target_rows(&targets, &view.rows(&targets)));
-    page.html += pagination(query, page_count);
+    let mut page_size = ROWS_MAX;
+    page.html += html!("<div class=\"card\">");
+    if let Some(ranking) = query.sort {
+        ranking.sort(view, &mut matching);
+        let targets = matching.chunks(page_size).nth(query.page - 1).unwrap_or_default();
+        add_table(page, table, &target_rows(targets, &view.rows(targets)));
+    } else {
+        // Put every target that needs attention on the first page.
+        let attention_count = matching.iter().filter(|it| needs_attention(&it.overall)).count();
+        page_size = attention_count.clamp(ROWS_MAX, ENLARGED_ROWS_MAX);
+        let mut next_indices = [attention_count, 0];
+        let mut placed: BTreeMap<&Section, Placement<'_>> = BTreeMap::new();
+        for target in &matching {
+            let index = &mut next_indices[usize::from(needs_attention(&target.overall))];
+            placed.entry(&target.section).or_default().add(
+                target,
+                *index / page_size + 1,
+                query.page,
+            );
+            *index += 1;
+        }
+        add_groups(page, table, query, &sections, &placed);
+    }
+    page.html += html!("</div>") + pagination(query, matching.len().div_ceil(page_size));
 }
 
 /// Renders the rows that an open page holds for its user, without giving them a place on the page.
@@ -179,12 +216,26 @@ fn add_filter_bar(page: &mut Page, query: &Query, table: &Table<'_>, match_count
         query.search
     );
     let [hours, days] = [Series::Hours, Series::Days].map(|unit| {
-        query.link(1, unit, html!("{}{}s", optional(format!("{} ", unit.size().1)), unit))
+        query.link(html!("{}{}s", optional(format!("{} ", unit.size().1)), unit), |it| it.by = unit)
     });
 
     let description = describe_filter(query, match_count, table.view.targets.len());
-    page.html += html!("<p id=\"filter-status\" aria-live=\"polite\">{}</p>", description);
+    page.html += html!(
+        "<div class=\"list-controls\"><p id=\"filter-status\" aria-live=\"polite\">{}</p>{}</div>",
+        description,
+        sort_links(table.view, query)
+    );
     table.add_column_headings(page, form, table.describe_scale(html!("{} · {}", hours, days)));
+}
+
+/// Formats the links that list the worst targets first, and the one back to the groups.
+fn sort_links(view: &View, query: &Query) -> Html {
+    if view.targets.len() < 2 {
+        return Html::default();
+    }
+    let mut links = Vec::from_iter(Ranking::ALL.map(|by| query.link(by, |it| it.sort = Some(by))));
+    links.extend(query.sort.map(|_| query.link("Back to groups", |it| it.sort = None)));
+    html!("<p class=\"sort-links\">Worst first by {}</p>", Html::join(links, " · "))
 }
 
 /// Describes the active filter and how many targets match it. Empty if there is no filter.
@@ -202,38 +253,55 @@ fn describe_filter(query: &Query, match_count: usize, total: usize) -> Html {
     html!("Only {}: {} of {} targets · <a href=\"./\">Show all</a>", criteria, count_text, total)
 }
 
-/// Adds the targets to the page, group by group.
+/// Adds the targets to the page, group by group. The first page has a heading for every group, even
+/// if its targets are on later pages.
 ///
-/// Only a long list is collapsed. A group is then collapsed if it has no problem, or if it is large
+/// Only the first page of a long list is collapsed. A group is then collapsed if it has no problem, or if it is large
 /// and its targets are all down or all unreachable. Any other group stays open, and only its healthy
 /// targets are collapsed. The devices of the only site stay open.
 /// So do the targets that belong nowhere, which have a heading only if others do.
-fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetRow<'_>]) {
+fn add_groups(
+    page: &mut Page,
+    table: &Table<'_>,
+    query: &Query,
+    sections: &[Vec<&ListedTarget>],
+    placed: &BTreeMap<&Section, Placement<'_>>,
+) {
     let view = table.view;
     let expected_count = view.targets.iter().filter(|it| it.class() != StateClass::Muted).count();
-    let may_collapse = !query.has_filter() && expected_count > EXPANDED_MAX;
-    let has_headings = rows.iter().any(|row| row.target.section != Section::Others);
+    let may_collapse = !query.has_filter() && query.page == 1 && expected_count > EXPANDED_MAX;
+    let has_headings = placed.keys().any(|section| **section != Section::Others);
+    let all_cells = has_headings.then(|| {
+        let cells = sections.iter().map(|it| (it[0].section.id(), heading_cells(table, it)));
+        lock(&view.totals().sections[query.by as usize]).get(|| cells.collect())
+    });
 
-    page.html += html!("<div class=\"card\">");
-    for members in rows.chunk_by(|a, b| a.target.section == b.target.section) {
+    for members in sections {
+        let section = &members[0].section;
+        let Some(placement) = placed.get(section) else { continue };
+        if placement.on_page.is_empty() && query.page > 1 {
+            continue;
+        }
+        let agent_rows = view.rows(&placement.on_page);
+        let rows = target_rows(&placement.on_page, &agent_rows);
         let (unusual, healthy): (Vec<_>, Vec<_>) =
-            members.iter().partition(|row| needs_attention(&row.status));
+            rows.iter().partition(|row| needs_attention(&row.status));
         let has_problem =
             unusual.iter().any(|row| row.status.muted.is_none() || row.status.has_problem());
-        let section = &members[0].target.section;
-        if has_headings {
+        if let Some(all_cells) = &all_cells {
             let is_one_of_many = match section {
                 Section::Site(_) => view.agents.len() > 1,
                 Section::Group(_) => true,
-                Section::Others => false,
+                Section::Others => rows.is_empty(),
             };
             let is_collapsed =
                 is_one_of_many && may_collapse && (!has_problem || is_mass_failure(members));
             page.html += if is_collapsed { html!("<details>") } else { html!("<details open>") };
-            add_group_heading(page, table, query, section);
+            let cells = all_cells.get(&section.id()).cloned().unwrap_or_default();
+            add_group_heading(page, view, query, members, cells);
         }
-        let note = [("p class=\"group-note\"", describe_excuses(view, members))];
-        page.add_live_element(&format!("note-{}", section_id(section)), "", "div", &note);
+        let note = [("p class=\"group-note\"", describe_excuses(view, &rows))];
+        page.add_live_element(&format!("note-{}", section.id()), "", "div", &note);
 
         if may_collapse && has_problem && healthy.len() > 1 {
             add_table(page, table, unusual);
@@ -244,24 +312,27 @@ fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetR
             );
             add_table(page, table, healthy);
             page.html += html!("</details>");
-        } else {
-            add_table(page, table, members);
+        } else if !rows.is_empty() {
+            add_table(page, table, &rows);
         }
 
         if has_headings {
-            page.html += html!("</details>");
+            page.html += continuation(query, section, placement) + html!("</details>");
         }
     }
-    page.html += html!("</div>");
 }
 
-/// Returns the ID of a section's heading, to which people may link.
-fn section_id(section: &Section) -> String {
-    match section {
-        Section::Site(agent) => format!("devices-{agent}"),
-        Section::Group(group) => format!("g-{group}"),
-        Section::Others => "g-".to_string(),
-    }
+/// Formats the link to those targets of a section that are on later pages, if there are any.
+fn continuation(query: &Query, section: &Section, placement: &Placement<'_>) -> Html {
+    let Some(page) = placement.next_page else { return Html::default() };
+    let noun = if placement.on_page.is_empty() { "target" } else { "more target" };
+    html!(
+        "<p class=\"group-note\"><a href=\"{}#{}\">{} from page {}</a></p>",
+        Query { page, ..query.clone() }.href(),
+        section.id(),
+        pluralize(placement.later_count, noun),
+        page
+    )
 }
 
 /// Says once which outages of sites keep a group's targets from being checked.
@@ -306,42 +377,49 @@ fn common_failure(members: &[&ListedTarget]) -> Option<Status> {
     (is_shared && first.class() <= StateClass::Unreachable).then_some(status)
 }
 
-fn is_mass_failure(rows: &[TargetRow<'_>]) -> bool {
-    let members: Vec<&ListedTarget> = rows.iter().map(|row| row.target).collect();
-    members.len() > FAILED_GROUP_EXPANDED_MAX && common_failure(&members).is_some()
+fn is_mass_failure(members: &[&ListedTarget]) -> bool {
+    members.len() > FAILED_GROUP_EXPANDED_MAX && common_failure(members).is_some()
 }
 
-/// Adds a group's heading, which covers all of the group's targets, even those on other pages.
-fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, section: &Section) {
+/// Formats the uptimes of a day and a month, and the strip, of all of a group's `members` together.
+fn heading_cells(table: &Table<'_>, members: &[&ListedTarget]) -> [Html; 3] {
     let view = table.view;
-    let members =
-        sort_by_section(view, view.targets.iter().filter(|target| target.section == *section));
-    let failure = common_failure(&members);
+    let uptime = UptimeSummary::sum(view, members.iter().map(|target| view.display_name(target)));
+    let [day, month] = table.uptime_cells(&uptime);
+    [day, month, table.combined_strip(members, uptime.since)]
+}
+
+/// Adds a group's heading, which covers all of its `members`, even those on other pages.
+fn add_group_heading(
+    page: &mut Page,
+    view: &View,
+    query: &Query,
+    members: &[&ListedTarget],
+    [day, month, strip]: [Html; 3],
+) {
+    let section = &members[0].section;
+    let failure = common_failure(members);
 
     let mut down_names = Vec::new();
     let mut other_names = Vec::new();
-    for target in &members {
+    for target in members {
         let names =
             if target.class() == StateClass::Down { &mut down_names } else { &mut other_names };
-        names.push(view.title_of(view.display_name(target)));
+        names.push(view.title_of_listed(target));
     }
     let state = if query.has_filter() {
         // Omit the group's status summary, because the filter may hide some of its targets and make
         // the counts misleading.
         html!("<small></small>")
     } else if let Some(status) = failure {
-        describe_failed_group(view, &members, status)
+        describe_failed_group(view, members, status)
     } else {
-        describe_group(&members, &down_names)
+        describe_group(members, &down_names)
     };
     let others = format_list(&other_names, OTHER_NAMES_MAX);
     let title = view.section_title(section).unwrap_or_else(|| OTHER_TARGETS.to_string());
     let heading = html!("<h3>{}</h3>{}<small class=\"members\">{}</small>", title, state, others);
 
-    let names = members.iter().map(|target| view.display_name(target));
-    let uptime = UptimeSummary::sum(view, names);
-    let [day, month] = table.uptime_cells(&uptime);
-    let strip = table.combined_strip(&members, uptime.since);
     let cells = [
         ("span class=\"fold-title\"", heading),
         ("span class=\"day\"", day),
@@ -349,7 +427,7 @@ fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, section:
         ("span class=\"strip\"", strip),
     ];
     let class = failure.map_or("", |status| StateClass::of(status).as_str());
-    page.add_live_element(&section_id(section), class, "summary", &cells);
+    page.add_live_element(&section.id(), class, "summary", &cells);
 }
 
 /// Describes a group whose targets all have the same kind of failure, `status`. For example:
@@ -387,10 +465,10 @@ fn pagination(query: &Query, page_count: usize) -> Html {
     // Clamp the previous page's number, because the requested page may be beyond the last one.
     let previous = (page - 1).min(page_count);
     if previous > 0 {
-        links += query.link(previous, query.by, "Previous");
+        links += query.link("Previous", |it| it.page = previous);
     }
     if page < page_count {
-        links += query.link(page + 1, query.by, "Next");
+        links += query.link("Next", |it| it.page = page + 1);
     }
     html!("<section class=\"section\"><p>Page {} of {} {}</p></section>", page, page_count, links)
 }

@@ -14,6 +14,7 @@ use crate::manager::history::sites::{Bands, SiteReport};
 use crate::manager::history::trends::Bar;
 use crate::manager::view::bars::draw_bars;
 use crate::model::stats::Spans;
+use crate::model::stats::buckets::Grid;
 use crate::model::stats::charts::Series;
 use crate::model::wording::{NOT_MEASURED, RunResult, Status};
 use crate::model::{Wall, millis};
@@ -27,8 +28,6 @@ const RECENT_BARS: usize = 30;
 const RECENT_BAR_SECONDS: [u64; 9] = [10, 30, 60, 120, 240, 720, 1_440, 2_880, 5_400];
 /// The distance between the bars of runs, in pixels. It leaves room for their label on a phone.
 const RUN_PITCH: usize = 6;
-/// The share of failed probes from which a bar without an outage is marked.
-const NOTABLE_LOSS_PERCENT: u64 = 1;
 /// How far the stored history may be behind the live state.
 const HISTORY_LAG: Duration = Duration::from_secs(30);
 
@@ -54,6 +53,11 @@ impl Scale {
             Scale::Recent(length) => (millis(length), RECENT_BARS),
             Scale::Series(series) => series.size(),
         }
+    }
+
+    pub fn grid(self, now: Wall) -> Grid {
+        let (bucket_ms, count) = self.size();
+        Grid { from: self.begins(now), bucket_ms, count }
     }
 
     /// Returns the start of the oldest bar. The newest bar contains `now`.
@@ -95,10 +99,7 @@ impl Expectation {
 }
 
 impl BarStyle {
-    fn from_bar(Bar { uptime, probes }: &Bar) -> BarStyle {
-        let has_several_failures = probes.lost > 1;
-        let has_notable_loss = has_several_failures
-            && u64::from(probes.lost) * 100 >= u64::from(probes.probes) * NOTABLE_LOSS_PERCENT;
+    fn from_bar(Bar { uptime, probes, is_poor }: &Bar) -> BarStyle {
         // A day of which only the counts are kept has downtime for each failure, but lists no outage.
         let is_lone_failure = probes.lost == 1 && uptime.outages.is_empty();
         match (uptime.known_ms, uptime.down_ms) {
@@ -106,7 +107,7 @@ impl BarStyle {
             (0, _) => BarStyle::NoData,
             (known, down) if down > 0 && down * 10 >= known => BarStyle::Down,
             (_, 1..) if !is_lone_failure => BarStyle::Partial,
-            _ if has_notable_loss => BarStyle::Partial,
+            _ if *is_poor => BarStyle::Partial,
             _ => BarStyle::Up,
         }
     }
@@ -202,6 +203,12 @@ fn draw(styles: &[BarStyle], scale: Scale) -> Html {
 fn apply_current_state(styles: &mut [BarStyle], bar_ms: u64, current: &OverallStatus, now: Wall) {
     let Some(last) = styles.last_mut() else { return };
     let style = match current.state {
+        State::Slow if current.is_lossy => {
+            if *last == BarStyle::Up {
+                *last = BarStyle::Partial;
+            }
+            BarStyle::Partial
+        }
         State::Up | State::Slow => BarStyle::Up,
         State::Down if current.counted_as() != Status::Maintenance => {
             *last = BarStyle::Down;
@@ -266,7 +273,7 @@ mod tests {
     fn a_strip_is_small_and_shows_every_kind_of_bar() {
         let bar = |known_ms, down_ms, excluded_ms, lost| {
             let uptime = Uptime { known_ms, down_ms, excluded_ms, outages: Vec::new() };
-            Bar { uptime, probes: Probes { probes: 100, lost } }
+            Bar { uptime, probes: Probes { probes: 100, lost }, is_poor: lost > 1 }
         };
         let draw = |bars: &[Bar]| {
             time_strip(
@@ -305,17 +312,14 @@ mod tests {
         let outage = DownSpan { from: Wall(0), until: Some(Wall(1)), ms: 1 };
         for (probes, lost, down_ms, outages, expected) in [
             (8_640, 1, 0, vec![], BarStyle::Up),
-            (8_640, 86, 0, vec![], BarStyle::Up),
             (8_640, 87, 0, vec![], BarStyle::Partial),
-            (24, 1, 0, vec![], BarStyle::Up),
-            (24, 2, 0, vec![], BarStyle::Partial),
             (8_640, 1, 1, vec![outage], BarStyle::Partial),
             // Days that were estimated from their counts.
             (8_640, 1, 10_000, vec![], BarStyle::Up),
             (8_640, 6, 60_000, vec![], BarStyle::Partial),
         ] {
             let uptime = Uptime { known_ms: 86_400_000, down_ms, excluded_ms: 0, outages };
-            let bar = Bar { uptime, probes: Probes { probes, lost } };
+            let bar = Bar { uptime, probes: Probes { probes, lost }, is_poor: lost > 86 };
             assert_eq!(BarStyle::from_bar(&bar), expected, "{lost} of {probes}, {down_ms} ms");
         }
     }

@@ -1,28 +1,28 @@
-//! The detail page of a target: its uptime, its latency from each agent, and its outages.
+//! The detail page of a target: its uptime, its latency and loss from each agent, and its outages.
 
 use std::time::Duration;
 
-use super::chart_range::{add_chart, default_range};
 use super::components::{
     TEXT_LEN_MAX, Table, UptimeSummary, describe_cause, describe_excuse, format_elapsed,
-    format_elapsed_coarse, format_uptime, format_window, latency_tile, list_item, list_or_message,
-    notes_html, optional, seen_by, table_head, tile, uptime_tiles,
+    format_elapsed_coarse, format_uptime, latency_tile, link, list_item, notes_html, optional,
+    seen_by, table_head, tile, uptime_tiles,
 };
 use super::page::Page;
+use super::period::Period;
 use super::query::Query;
 use super::silence;
 use super::status_page::{HOUR, needs_attention};
-use super::time_range::ChartRange;
-use super::{ListedTarget, Result, View, latency_chart, not_found, outages};
+use super::{ListedTarget, Result, View, not_found};
 use crate::base::html::{Html, definitions, element, html};
 use crate::base::text::truncate;
 use crate::base::units::{format_spaced_length, pluralize};
 use crate::manager::board::{RowStatus, State, TargetStatus};
 use crate::manager::evaluate::certificate::describe;
+use crate::manager::history::chart_data::TargetChart;
 use crate::manager::history::window::Outage;
+use crate::manager::view::chart::Chart;
 use crate::manager::view::locations::{StateClass, class, describe_missing_agents};
-use crate::model::maintenance::Pattern;
-
+use crate::model::maintenance::{Pattern, Span};
 use crate::model::stats::charts::{Probes, Series};
 use crate::model::stats::percent;
 use crate::model::wording::{RunResult, Status, describe_outage_gaps, predicate};
@@ -40,16 +40,24 @@ const UNCOUNTED_MIN: Duration = Duration::from_mins(1);
 pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let (rows, target) = view.find_with_rows(name)?;
     let status = TargetStatus::from_rows(&rows).ok_or_else(not_found)?;
-    let mut outages = recent_outages(view, &status);
-    let shows_year = query.range == Some(ChartRange::Year);
-    if shows_year {
-        let recent_from = view.now.before(outages::RECENT);
-        let year = view.outages_of_year(target)?.into_iter();
-        outages.extend(year.filter(|it| it.until.is_some_and(|until| until <= recent_from)));
-    }
     let uptime = UptimeSummary::new(view, status.name, None);
-    let since = uptime.since.unwrap_or(view.now);
-    let age = view.now.since(since);
+    let age = view.now.since(uptime.since.unwrap_or(view.now));
+    let first_result = view.first_result(target);
+    let is_recent = status.since.is_some_and(|since| view.now.since(since) < HOUR);
+    let has_recent_problem = needs_attention(&status) && is_recent;
+    let period = Period::new(view, query, first_result.unwrap_or(view.now), has_recent_problem)?;
+    let mut data = view.target_chart(target, period.grid)?;
+    let listed = period.listed();
+    if listed.from < period.grid.from && query.range.is_none() {
+        // The list is empty until the stored history has been loaded.
+        data.outages =
+            view.outages(Some(status.name), Span { until: view.now, ..listed }).unwrap_or_default();
+    }
+    // The list of outages can lag behind the target's state, so mark the latest outage as ended if
+    // the target has just recovered.
+    if let Some(latest) = data.outages.first_mut().filter(|_| status.state != State::Down) {
+        latest.until.get_or_insert(status.since.unwrap_or(view.now));
+    }
 
     let mut page = Page::default();
     add_verdict(&mut page, view, &status, target);
@@ -64,46 +72,74 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     page.add_live_element("tiles", "card tiles", "ul", &tiles);
 
     if !status.address.kind.is_heartbeat() {
-        let is_recent = status.since.is_some_and(|since| view.now.since(since) < HOUR);
-        let range =
-            query.range.unwrap_or(default_range(age, needs_attention(&status) && is_recent));
-        let chart = latency_chart::render(view, target, &status, range, since, &outages);
-        add_chart(&mut page, "Latency", chart, range, age);
+        add_chart(&mut page, view, query, &period, &status, &data);
     }
 
     if !view.agents.is_empty() {
-        add_agent_table(&mut page, &Table::new(view, Series::Hours, &uptime), &status);
+        add_agent_table(&mut page, &Table::new(view, Series::Hours, &uptime), &period, &status);
     }
 
-    let items =
-        outages.iter().take(OUTAGES_MAX).map(|outage| outage_item(view, &status, outage)).collect();
-    let if_empty = match uptime.since {
-        Some(_) if shows_year => "None recorded.".to_string(),
-        Some(_) => format!("None in {}.", format_window(30, age)),
+    data.outages.retain(|outage| span_of(view, outage).overlaps(listed));
+    let mut items = data.outages.iter().map(|outage| outage_item(view, &period, &status, outage));
+    let if_empty = match first_result {
+        Some(_) => format!("None {}.", period.describe_listed()),
         None => "None recorded yet.".to_string(),
     };
-    let mut list = list_or_message(items, &if_empty);
-    if outages.len() > OUTAGES_MAX {
-        list += html!("<p>and {} more</p>", outages.len() - OUTAGES_MAX);
-    }
-    let heading = if shows_year { html!("Outages in the last year") } else { html!("Outages") };
-    page.add_live_element("outages", "section", "section", &[("h2", heading), ("section", list)]);
+    let list = period.list(&mut items, OUTAGES_MAX, &if_empty, "outages");
+    page.add_live_element(
+        "outages",
+        "section",
+        "section",
+        &[("h2", html!("Outages")), ("section", list)],
+    );
 
     page.html +=
         html!("<section class=\"section\"><dl>{}</dl></section>", details(view, &status, target));
     Ok(page)
 }
 
-/// Returns the target's recent outages, newest first. The list is empty until the stored history
-/// has been loaded.
-fn recent_outages(view: &View, status: &TargetStatus<'_>) -> Vec<Outage> {
-    let mut outages = outages::recent(view, Some(status.name)).unwrap_or_default();
-    // The list of outages can lag behind the target's state, so mark the latest outage as ended if
-    // the target has just recovered.
-    if let Some(latest) = outages.first_mut().filter(|_| status.state != State::Down) {
-        latest.until.get_or_insert(status.since.unwrap_or(view.now));
+fn span_of(view: &View, outage: &Outage) -> Span {
+    let until = outage.until.unwrap_or(view.now);
+    Span { from: outage.from, until: until.max(outage.from.offset_by(1)) }
+}
+
+/// Adds the chart, with a plot for each agent or for the one that the query names.
+fn add_chart(
+    page: &mut Page,
+    view: &View,
+    query: &Query,
+    period: &Period<'_>,
+    status: &TargetStatus<'_>,
+    data: &TargetChart,
+) {
+    let outages = data.outages.iter().map(|outage| span_of(view, outage));
+    let mut chart = Chart::of_target(period.grid, outages.collect());
+    let interval = status.rows.iter().map(|row| row.interval).max().unwrap_or_default();
+    let has_several = data.agents.len() > 1;
+    let only = data
+        .agents
+        .keys()
+        .find(|agent| has_several && Some(agent.as_str()) == query.agent.as_deref());
+    for (agent, buckets) in
+        data.agents.iter().filter(|(agent, _)| only.is_none_or(|it| it == *agent))
+    {
+        let title = match view.operator {
+            _ if !has_several && query.agent.is_none() => String::new(),
+            Some(_) => view.site_title(agent.as_str()).to_string(),
+            None => format!("location {agent}"),
+        };
+        let href =
+            (has_several && only.is_none()).then(|| period.href_for_agent(Some(agent.as_str())));
+        chart.add_agent(&title, href, buckets, interval);
     }
-    outages
+    let note = match chart.plots.len() {
+        _ if only.is_some() => link("", &period.href_for_agent(None), "All locations"),
+        shown if shown < data.agents.len() => {
+            html!("The {} of {} locations with the most loss", shown, data.agents.len())
+        }
+        _ => Html::default(),
+    };
+    period.add_chart(page, &chart, note);
 }
 
 /// Adds the banner with the target's state, how long it has lasted, and the target's group and
@@ -217,7 +253,12 @@ fn uptime_tile(view: &View, target: &Name, title: &str, days: u32, age: Duration
 }
 
 /// Adds a table with each agent's view of the target.
-fn add_agent_table(page: &mut Page, table: &Table<'_>, status: &TargetStatus<'_>) {
+fn add_agent_table(
+    page: &mut Page,
+    table: &Table<'_>,
+    period: &Period<'_>,
+    status: &TargetStatus<'_>,
+) {
     let view = table.view;
     let bars = if view.runs(status).is_some() {
         html!("a bar for each run")
@@ -235,7 +276,12 @@ fn add_agent_table(page: &mut Page, table: &Table<'_>, status: &TargetStatus<'_>
             let excuse = describe_excuse(view, &agent_status).map_or_default(Html::text);
             detail = Html::join([notes_html(view, &agent_status), excuse], " · ");
         }
-        let cells = [html!("From {}", view.site_title(row.agent.as_str())), detail];
+        let mut heading = html!("From {}", view.site_title(row.agent.as_str()));
+        if status.rows.len() > 1 {
+            heading =
+                link("", &(period.href_for_agent(Some(row.agent.as_str())) + "#chart"), heading);
+        }
+        let cells = [heading, detail];
         table.add_row(page, &format!("location-{index}"), cells, &agent_status, Some(&row.agent));
     }
     page.html += html!("</table></div>");
@@ -258,7 +304,12 @@ fn status_from_agent<'s>(status: &TargetStatus<'s>, row: &'s RowStatus) -> Targe
 
 /// Formats an outage as an HTML list item with its start, duration and cause, and the agents that
 /// saw it.
-fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html {
+fn outage_item(
+    view: &View,
+    period: &Period<'_>,
+    status: &TargetStatus<'_>,
+    outage: &Outage,
+) -> Html {
     let state = if status.has_alerts_off { Status::Off } else { Status::Down };
     let mut notes = Vec::new();
     if outage.until.is_none() {
@@ -271,7 +322,8 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html 
         notes.extend(seen_by(&Vec::from_iter(sites), status.rows.len()));
     }
 
-    let start = element("a class=\"marker\"", view.format_time(outage.from));
+    let start =
+        link("marker", &period.href_around(span_of(view, outage)), view.format_time(outage.from));
     let duration = format_spaced_length(outage.ms + outage.unreachable_ms + outage.unmeasured_ms);
     list_item(StateClass::of(state), start, element("time", duration), notes.join(", "))
 }

@@ -35,16 +35,16 @@ pub fn add(page: &mut Page, table: &Table<'_>, query: &Query, total: &UptimeSumm
             Some(site) => site_link(view, site, "", text),
             None => filter_link(query, StateClass::Unreachable, "", text),
         };
-        Headline { colour: *colour, text, status: None, only_target: None }
+        Headline::new(*colour, text)
     } else if let Some(status) = leading_status(view) {
         target_headline(view, query, status)
     } else {
         let text = html!("No targets yet");
-        Headline { colour: StateClass::Unreachable, text, status: None, only_target: None }
+        Headline::new(StateClass::Unreachable, text)
     };
 
     let tally = Tally::of(view.targets.iter().map(|target| target.overall));
-    let mut counts = Html::default();
+    let mut counts = headline.filter;
     for (status, count) in tally.counts().filter(|(status, _)| Some(*status) != headline.status) {
         let class = StateClass::of(status);
         let text = format!("{count} {}", status.complement());
@@ -83,6 +83,14 @@ struct Headline<'v> {
     status: Option<Status>,
     /// The target that the headline names, if there is exactly one.
     only_target: Option<&'v Name>,
+    /// The link that lists those targets, unless the text is one.
+    filter: Html,
+}
+
+impl Headline<'_> {
+    fn new(colour: StateClass, text: Html) -> Self {
+        Headline { colour, text, status: None, only_target: None, filter: Html::default() }
+    }
 }
 
 /// Returns the state of the worst problem. Targets that aren't expected to be up lead only if there are
@@ -116,15 +124,20 @@ fn target_headline<'v>(view: &'v View, query: &Query, status: Status) -> Headlin
         let names = Vec::from_iter(targets.iter().map(|target| view.display_name(target)));
         let text = html!("{} {}", link_names(view, &names), state);
         let only_target = (count == 1).then(|| names[0]);
-        return Headline { colour, text, status: Some(status), only_target };
+        let label = if count == 1 { "Show only this one" } else { "Show only these" };
+        let filter = filter_link(query, class, &format!("marker {class}"), label);
+        return Headline { colour, text, filter, status: Some(status), only_target };
     }
     let text = match view.targets.len() {
         1 => html!("The target {}", state),
+        total if count == total && is_problem => {
+            filter_link(query, class, "", format!("All {total} targets {state}"))
+        }
         total if count == total => html!("All {} targets {}", total, state),
         _ if class == StateClass::Up => html!("{} {}", pluralize(count, "target"), state),
         total => filter_link(query, class, "", format!("{count} of {total} targets {state}")),
     };
-    Headline { colour, text, status: Some(status), only_target: None }
+    Headline { status: Some(status), ..Headline::new(colour, text) }
 }
 
 /// Formats links to targets as the subject of a sentence, such as `nas, tv and wiki`.

@@ -3,7 +3,7 @@
 //! Pages, badges, the feed and reports are rendered from a [`View`] and nothing else. The fleet,
 //! the board and the history are private to this module, so a renderer can't show what the view
 //! withholds. Only the operator sees addresses, agents, sites, error messages and certificates,
-//! except that a group's page and report include the lines of its own sites.
+//! except that a group's page and report include the lines of its own sites, and causes in plain words.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -14,29 +14,29 @@ use super::page::Parts;
 use super::public_names::DisplayNames;
 use super::query::Query;
 use super::strip::Scale;
-use super::time_range::ChartRange;
+use super::totals::Totals;
 use super::{Result, Web, bad_request, history_unread, not_found};
 use crate::base::html::Html;
 use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
 use crate::fleet::{Fleet, FleetTarget, Selection};
 use crate::manager::board::{AgentStatus, Devices, OverallStatus, RowStatus, State, TargetStatus};
-use crate::manager::evaluate::site::QualitySummary;
-use crate::manager::history::report::{Format, Report, ReportRequest, Subject};
+use crate::manager::history::chart_data::{ChartReader, ChartRequest, SiteChart, TargetChart};
+use crate::manager::history::report::{Format, Report, ReportRequest, Subject, in_plain_words};
 use crate::manager::history::runs::{TOLERANCE, latest_runs};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::trends::{Bar, Trends, last_days};
 use crate::manager::history::uptime::{DownSpan, Uptime};
 use crate::manager::history::window::Outage;
-use crate::manager::history::year::Year;
 use crate::manager::runtime::Core;
 use crate::manager::silences::{Cause, MutePeriod};
 use crate::manager::view::locations::{StateClass, class, latest_latency, site_title};
 use crate::model::alert::Change;
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::{AGENT, GROUP, Pattern, Span};
+use crate::model::stats::buckets::Grid;
 use crate::model::stats::charts::{Probes, Series};
-use crate::model::wording::{Concern, RunResult, leading_site};
+use crate::model::wording::{Concern, Reason, RunResult, leading_site};
 use crate::model::{Id, Mono, Name, TargetAddress, Wall, millis};
 use crate::net::http::access::{self, Grant};
 use crate::net::http::reply::Reply;
@@ -68,6 +68,7 @@ pub struct View {
     part: Selection,
     core: Arc<Core>,
     trends: Arc<Trends>,
+    charts: Arc<ChartReader>,
     reading: Arc<Mutex<()>>,
     /// Rendered pages, cached by query.
     pub pages: Mutex<HashMap<Query, Arc<Parts>>>,
@@ -99,6 +100,17 @@ pub enum Section {
     /// The targets of a group and, if it stands for a site, the other devices there.
     Group(Name),
     Others,
+}
+
+impl Section {
+    /// Returns the ID of the section's heading, to which people may link.
+    pub fn id(&self) -> String {
+        match self {
+            Section::Site(agent) => format!("devices-{agent}"),
+            Section::Group(group) => format!("g-{group}"),
+            Section::Others => "g-".to_string(),
+        }
+    }
 }
 
 impl ListedTarget {
@@ -197,6 +209,7 @@ impl View {
             names,
             core: Arc::clone(core),
             trends: Arc::clone(&web.trends),
+            charts: Arc::clone(&web.charts),
             reading: Arc::clone(&web.reading),
             pages: Mutex::default(),
         }
@@ -227,7 +240,11 @@ impl View {
     /// else that name. Links use the name.
     pub fn title_of<'a>(&'a self, name: &'a Name) -> &'a str {
         let target = self.find_by_display_name(name.as_str());
-        target.and_then(|target| self.config(target).title.as_deref()).unwrap_or(name.as_str())
+        target.map_or(name.as_str(), |target| self.title_of_listed(target))
+    }
+
+    pub fn title_of_listed(&self, target: &ListedTarget) -> &str {
+        self.config(target).title.as_deref().unwrap_or(self.display_name(target).as_str())
     }
 
     /// Returns the agents whose lines the status page shows.
@@ -348,20 +365,26 @@ impl View {
                 for row in &mut rows {
                     row.since = row.since.map(|since| self.names.visible_from(&row.target, since));
                 }
-                rows = rows.into_iter().map(|row| anonymous_row(row, name)).collect();
+                rows = rows.into_iter().map(|row| anonymous_row(row, name, &self.grant)).collect();
             }
             rows_by_target.push(rows);
         }
         rows_by_target
     }
 
-    /// Returns the combined uptime of all visible targets. It is cached, because there may be many.
+    pub(super) fn totals(&self) -> &Totals {
+        if self.operator.is_some() { &self.names.totals } else { &self.names.public_totals }
+    }
+
+    /// Returns the combined uptime of all visible targets.
     pub fn total_uptime(&self) -> Arc<UptimeSummary> {
-        let names = &self.names;
-        let cache =
-            if self.operator.is_some() { &names.total_uptime } else { &names.public_uptime };
         let targets = self.targets.iter().map(|target| self.display_name(target));
-        lock(cache).get(|| UptimeSummary::sum(self, targets))
+        lock(&self.totals().uptime).get(|| UptimeSummary::sum(self, targets))
+    }
+
+    /// Like [`View::history_start`], but includes the time that only the archive has.
+    pub fn first_result(&self, target: &ListedTarget) -> Option<Wall> {
+        self.charts.first_result(&self.config(target).name, &self.part)
     }
 
     /// Returns when the visible part of a target's history begins.
@@ -377,12 +400,7 @@ impl View {
 
     pub fn bars(&self, target: &Name, agent: Option<&Name>, scale: Scale) -> Vec<Bar> {
         let target = self.fleet_name(target);
-        let past = &self.trends.lock_data().past;
-        if let Scale::Series(series) = scale {
-            return past.bars(target, agent, series, self.now, &self.part);
-        }
-
-        past.uptime_bars(target, agent, scale.begins(self.now), scale.size(), self.now, &self.part)
+        self.trends.lock_data().past.bars(target, agent, scale.grid(self.now), self.now, &self.part)
     }
 
     /// Returns the results of a heartbeat's latest runs, oldest first. Returns `None` for any other
@@ -424,44 +442,31 @@ impl View {
         self.trends.lock_data().past.probes(target, None, unit, self.now, &self.part)
     }
 
-    /// Returns one series for each of a target's first `rows_max` rows. It has the median latency
-    /// of each time bucket in microseconds, or 0 if no probe succeeded.
-    ///
-    /// The history has a separate series for each group that the target has been in, and for each
-    /// machine that has run under an agent's name. Each bucket gets the highest of their medians.
-    pub fn latencies(
-        &self,
-        target: &ListedTarget,
-        range: ChartRange,
-        rows_max: usize,
-    ) -> Vec<Vec<u64>> {
-        let name = &self.config(target).name;
-        let rows = self.core.board().rows_of(name, target.overall, self.now);
-        let mut lines = Vec::new();
-        for row in rows.iter().take(rows_max) {
-            let all_series: Vec<Vec<u64>> = match range {
-                ChartRange::Recent(series) => {
-                    let past = &self.trends.lock_data().past;
-                    let counts = past.counts(name, &row.agent, &self.part);
-                    counts.map(|counts| counts.latencies(series, self.now)).collect()
-                }
-                ChartRange::Year => {
-                    let of_year = |year: &Year| {
-                        let counts = year.counts(name, &row.agent, &self.part);
-                        counts.map(|counts| counts.latencies(self.now)).collect()
-                    };
-                    self.trends.year.of_target(&self.core, name, of_year).unwrap_or_default()
-                }
-            };
-            let mut merged = vec![0; range.size().1];
-            for series in all_series {
-                for (highest, us) in merged.iter_mut().zip(series) {
-                    *highest = us.max(*highest);
-                }
-            }
-            lines.push(merged);
+    /// Returns whether a chart may replay records. Like a report, that is too costly to offer the public.
+    pub fn may_replay(&self) -> bool {
+        self.grant != Grant::Public
+    }
+
+    fn chart_request<'r>(&'r self, name: &'r Name, grid: Grid) -> ChartRequest<'r> {
+        ChartRequest {
+            name,
+            selection: &self.part,
+            grid,
+            may_replay: self.may_replay(),
+            now: self.now,
         }
-        lines
+    }
+
+    /// Returns a target's chart. Only the operator gets the agents' names, and the others numbers.
+    pub fn target_chart(&self, target: &ListedTarget, grid: Grid) -> Result<TargetChart> {
+        let request = self.chart_request(&self.config(target).name, grid);
+        let TargetChart { mut agents, outages } = self.charts.target_chart(&self.core, request)?;
+        agents.retain(|_, buckets| buckets.iter().any(|bucket| bucket.probes.probes > 0));
+        if self.operator.is_none() {
+            let numbers = (1_u32..).filter_map(|number| number.to_string().parse().ok());
+            agents = numbers.zip(agents.into_values()).collect();
+        }
+        Ok(TargetChart { agents, outages: self.redacted(outages) })
     }
 
     /// Returns the outages of one or all of the view's targets within `window`, newest first. One that
@@ -484,20 +489,13 @@ impl View {
         Ok(self.redacted(trend_data.past.whole_outages(window, &self.part, is_shown)))
     }
 
-    /// Returns a year of a target's outages, newest first. Those of the last hour may be missing.
-    pub fn outages_of_year(&self, target: &ListedTarget) -> Result<Vec<Outage>> {
-        let name = &self.config(target).name;
-        let outages = self.trends.year.of_target(&self.core, name, |year| {
-            year.whole_outages(year.scope.window, &self.part, |other| other == name)
-        })?;
-        Ok(self.redacted(outages))
-    }
-
     /// Removes from `outages` what only the operator may see.
     fn redacted(&self, mut outages: Vec<Outage>) -> Vec<Outage> {
         if self.operator.is_none() {
             for outage in &mut outages {
-                *outage = outage.anonymous(self.shown_name(&outage.target));
+                let known = self.names.fleet.catalogue.get(&outage.target);
+                let cause = in_plain_words(outage, known).filter(|_| self.grant != Grant::Public);
+                *outage = Outage { cause, ..outage.anonymous(self.shown_name(&outage.target)) };
             }
         }
         outages
@@ -536,25 +534,16 @@ impl View {
         Ok(past.site_report(&agent.name, last_days(days, self.now), &self.part, self.now))
     }
 
-    /// Like [`View::site`], for a year. Its last hour may be missing.
-    pub fn site_of_year(&self, agent: &AgentStatus) -> Result<SiteReport> {
-        self.operator.as_ref().ok_or_else(not_found)?;
-        Ok(self.trends.year.of_site(&self.core, &agent.name, |year| {
-            let window = year.scope.window;
-            year.site_report(&agent.name, window, &self.part, window.until)
-        })?)
+    /// Returns when the history of a site may have begun, if [`View::site`] knows it `since` that time.
+    pub fn site_start(&self, since: Wall) -> Wall {
+        self.trends.lock_data().extended(since)
     }
 
-    /// Returns the quality of a visible site's line in each time bucket of `range`.
-    pub fn line_chart(&self, agent: &AgentStatus, range: ChartRange) -> Vec<QualitySummary> {
-        if self.operator.is_none() {
-            return Vec::new();
-        }
-        if range != ChartRange::Year {
-            return self.trends.lock_data().past.line_chart(&agent.name, range.size(), self.now);
-        }
-        let chart = |year: &Year| year.line_chart(&agent.name, range.size(), self.now);
-        self.trends.year.of_site(&self.core, &agent.name, chart).unwrap_or_default()
+    /// Returns the chart of a site's line, and the time from which [`View::site`] is complete.
+    pub fn site_chart(&self, agent: &AgentStatus, grid: Grid) -> Result<(SiteChart, Wall)> {
+        self.operator.as_ref().ok_or_else(not_found)?;
+        let chart = self.charts.site_chart(&self.core, self.chart_request(&agent.name, grid))?;
+        Ok((chart, self.trends.lock_data().past.scope.window.from))
     }
 
     /// Returns the targets that the pattern in `text` selects or, for the operator, the site
@@ -635,8 +624,11 @@ fn without_locations(overall: OverallStatus) -> OverallStatus {
 }
 
 /// Returns the measurements in `row`, without anything that identifies a host or an agent. Every
-/// field is listed, so that a new one can't be passed on by accident.
-fn anonymous_row(row: RowStatus, target: &Name) -> RowStatus {
+/// field is listed, so that a new one can't be passed on by accident. A group learns why a probe failed, in
+/// the words of its report.
+fn anonymous_row(row: RowStatus, target: &Name, grant: &Grant) -> RowStatus {
+    let why = row.why.filter(|_| *grant != Grant::Public && !row.overall.state.responds());
+    let text = why.map_or("", |why| Reason::new(&row.address.kind, why, &row.text).for_customer());
     // Without its error, the duration of a failed probe would pass for a latency.
     let us = latest_latency(&row);
     let mut address = TargetAddress::default();
@@ -655,8 +647,8 @@ fn anonymous_row(row: RowStatus, target: &Name) -> RowStatus {
         wrong_answers: None,
         at: row.at,
         us,
-        why: None,
-        text: Box::default(),
+        why,
+        text: text.into(),
         loss: row.loss,
         own_loss: row.own_loss,
         is_lossy: row.is_lossy,

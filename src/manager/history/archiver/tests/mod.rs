@@ -341,7 +341,8 @@ fn pages_have_the_same_bars_and_outages_from_the_archive() {
     let shown = || {
         let trends = Trends::of(&data.manager(1 << 30));
         let past = &trends.lock_data().past;
-        let bars = [Series::Hours, Series::Days].map(|by| past.bars(&web, None, by, END, &all));
+        let bars =
+            [Series::Hours, Series::Days].map(|by| past.bars(&web, None, by.grid(END), END, &all));
         let lines = Series::CHARTS.map(|range| past.line_chart(&name("cellar"), range.size(), END));
         format!(
             "{bars:?} {lines:?} {:?}",

@@ -4,12 +4,13 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use super::*;
+use crate::manager::history::chart_data::{ChartReader, ChartRequest, TargetChart};
 use crate::manager::history::past_outages;
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::window::HistoryWindow;
-use crate::manager::history::year::YearCache;
 use crate::model::Mono;
-use crate::model::stats::{ResultAccumulator, year};
+use crate::model::stats::ResultAccumulator;
+use crate::model::stats::buckets::Grid;
 use crate::sys::cancellation;
 
 /// Three days after the last record.
@@ -132,24 +133,36 @@ fn check_reads(data: &Data, core: &Core, period: Span, what: &str) {
     hidden.iter().for_each(|path| fs::rename(path.with_extension("hidden"), path).unwrap());
 }
 
-/// Compares the charts of the year with the reports on each day.
-fn check_charts(plain: &Data, core: &Core, cache: &YearCache, what: &str) {
+fn chart_request<'r>(
+    name: &'r Name,
+    all: &'r Selection,
+    grid: Grid,
+    now: Wall,
+) -> ChartRequest<'r> {
+    ChartRequest { name, selection: all, grid, may_replay: true, now }
+}
+
+fn chart_of_web(core: &Core, charts: &ChartReader, grid: Grid) -> Result<TargetChart> {
+    charts.target_chart(core, chart_request(&name("web"), &Selection::default(), grid, core.now()))
+}
+
+/// Compares the charts by day with the reports on each day.
+fn check_charts(plain: &Data, core: &Core, charts: &ChartReader, what: &str) {
     let [web, attic] = ["web", "attic"].map(name);
+    let grid = Grid::covering(Span { from: Wall(START - world::DAY), until: NOW }, world::DAY);
+    let buckets = &chart_of_web(core, charts, grid).unwrap().agents[&attic];
     let all = Selection::default();
-    let (latencies, line) = cache
-        .of_target(core, &web, |year| {
-            let latencies = year.counts(&web, &attic, &all).next().map(|it| it.latencies(NOW));
-            (latencies.unwrap(), year.line_chart(&attic, year::CHART, NOW))
-        })
-        .unwrap();
-    let first = ((START - year::begins(NOW).0) / world::DAY) as usize;
-    assert!(latencies[..first].iter().all(|us| *us == 0), "{what}");
+    let line = charts.site_chart(core, chart_request(&attic, &all, grid, NOW)).unwrap().buckets;
+    assert_eq!(buckets[0].probes.probes, 0, "{what}");
     for day in 0..=DAYS {
         let report = report_at_now(plain, hours(24 * day, 24 * day + 24));
         let target = report.targets.iter().find(|target| target.name == web).unwrap();
-        let expected_us = target.agents[0].1.counted.latencies.quantile(0.5).unwrap_or(0);
-        let index = first + day as usize;
-        assert!(latencies[index].abs_diff(expected_us) * 20 <= expected_us, "{what}, day {day}");
+        let counted = &target.agents[0].1.counted;
+        let expected_us = counted.latencies.quantile(0.5).unwrap_or(0);
+        let index = 1 + day as usize;
+        let median_us = buckets[index].spread.map_or(0, |spread| spread.p50_us);
+        assert!(median_us.abs_diff(expected_us) * 20 <= expected_us, "{what}, day {day}");
+        assert_eq!(buckets[index].loss, counted.loss, "{what}, day {day}");
         assert_eq!(
             line[index].loss(),
             report.sites[0].quality.unwrap_or_default().loss(),
@@ -173,11 +186,9 @@ fn check_readers(seed: u64) {
         let expected = report_at_now(&plain, period);
         check_period(&data, &core, &expected, &what);
         assert_agrees(&expected, &trends.lock_data().past, &format!("{what}, the trends"));
-        let check_year = |year: &_| assert_agrees(&expected, year, &format!("{what}, the year"));
-        trends.year.of_target(&core, &name("web"), check_year).unwrap();
         check_reads(&data, &core, period, &what);
     }
-    check_charts(&plain, &core, &trends.year, &format!("seed {seed}"));
+    check_charts(&plain, &core, &ChartReader::new(trends), &format!("seed {seed}"));
 
     let outages = report_at_now(&plain, hours(0, 102)).outages;
     for outage in outages.iter().filter(|outage| outage.target == name("web")) {
@@ -196,56 +207,54 @@ fn all_readers_agree_and_read_only_their_period() {
 }
 
 #[test]
-fn the_year_reads_each_history_once_until_the_past_changes_or_an_hour_is_over() {
-    let _time = time::start(1);
-    time::set_wall_at_zero(END.0 as i64);
-    // Without failures, no site needs another as a witness.
-    let mut world = World::calm();
-    world.runs.iter_mut().for_each(|run| run.records.retain(|(at, _)| !hours(5, 6).contains(*at)));
-    let data = Data::new(&world, None);
-    data.archive();
-    let core = data.manager(1 << 30);
-    let cache = YearCache::default();
-    let site = |agent| counting_reads(|| cache.of_site(&core, &name(agent), |_| ()).unwrap()).1;
-    let target =
-        |target| counting_reads(|| cache.of_target(&core, &name(target), |_| ()).unwrap()).1;
-
-    let [attic, cellar] = ["attic", "cellar"].map(site);
-    assert!(attic > 0 && cellar > 0);
-    assert_eq!([site("attic"), site("cellar"), target("web"), target("till")], [0; 4]);
-    for counter in [&core.retroactive_corrections, &core.archive.additions] {
-        counter.fetch_add(1, Ordering::Relaxed);
-        assert_eq!([target("web"), site("attic")], [attic + cellar, 0]);
-    }
-    time::set_mono(Mono(3_601_000_000));
-    assert_eq!(site("cellar"), cellar);
-}
-
-#[test]
-#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
-fn an_abandoned_request_stops_at_once_and_leaves_the_year_usable() {
+fn a_chart_is_read_once_until_the_past_changes_or_half_an_hour_is_over() {
     let _time = time::start(1);
     time::set_wall_at_zero(END.0 as i64);
     let data = Data::new(&World::calm(), None);
     data.archive();
     let core = data.manager(1 << 30);
-    let ask = |cache: &YearCache| {
-        cache.of_target(&core, &name("web"), |year| {
-            year.newest_outages(
-                usize::MAX,
-                hours(0, 102),
-                &Selection::default(),
-                &|_| true,
-                &|_, _| true,
-            )
-        })
+    let charts = ChartReader::new(Trends::of(&core));
+    let reads = |from, until| {
+        let grid = Grid::covering(hours(from, until), HOUR);
+        counting_reads(|| chart_of_web(&core, &charts, grid).unwrap()).1
     };
-    let (expected, reads) = counting_reads(|| ask(&YearCache::default()).unwrap());
+
+    let first = reads(0, 100);
+    assert!(first > 0);
+    // Neither a part of the same period nor the last day needs the disk.
+    assert_eq!([reads(0, 100), reads(30, 50)], [0; 2]);
+    let last_day =
+        Grid::covering(Span { from: END.before(Duration::from_hours(24)), until: END }, HOUR / 4);
+    assert_eq!(counting_reads(|| chart_of_web(&core, &charts, last_day).unwrap()).1, 0);
+    for counter in [&core.retroactive_corrections, &core.archive.additions] {
+        counter.fetch_add(1, Ordering::Relaxed);
+        assert_eq!([reads(0, 100), reads(0, 100)], [first, 0]);
+    }
+    time::set_mono(Mono(1_801_000_000));
+    assert!(reads(0, 100) > 0);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn a_chart_has_the_outages_that_are_too_old_for_memory_even_after_an_abandoned_request() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(END.0 as i64);
+    let data = Data::new(&World::calm(), None);
+    data.archive();
+    let mut expected = report_at_now(&data, hours(0, 102)).outages;
+    expected.retain(|outage| outage.target == name("web"));
+    assert!(!expected.is_empty());
+
+    time::set_wall_at_zero((END.0 + 100 * world::DAY) as i64);
+    let core = data.manager(1 << 30);
+    let charts = ChartReader::new(Trends::of(&core));
+    let ask = || chart_of_web(&core, &charts, Grid::covering(hours(0, 102), HOUR));
+    let (_, reads) = counting_reads(|| ask().unwrap());
     for allowed in 0..reads {
-        let cache = YearCache::default();
+        core.archive.additions.fetch_add(1, Ordering::Relaxed);
         let left = Cell::new(allowed);
         let is_cancelled = move || left.replace(left.get().wrapping_sub(1)) == 0;
-        assert!(cancellation::run(Box::new(is_cancelled), || ask(&cache)).is_err());
-        assert_eq!(ask(&cache).unwrap(), expected, "after {allowed} reads");
+        assert!(cancellation::run(Box::new(is_cancelled), ask).is_err());
+        assert_eq!(ask().unwrap().outages, expected, "after {allowed} reads");
     }
 }

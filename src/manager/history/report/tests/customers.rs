@@ -169,8 +169,8 @@ fn a_moved_target_has_a_row_for_each_group() {
     assert_has(
         &words(&report),
         &[
-            "acme 75.00% 1 1 min 40 s 100% 1 target web (moved) 75.00% 1 1 min 40 s",
-            "bolt 85.00% 1 30 s 100% 1 target web (moved) 85.00% 1 30 s",
+            "acme 75.00% 1 1 min 40 s 100% – – 1 target web (moved) 75.00% 1 1 min 40 s",
+            "bolt 85.00% 1 30 s 100% – – 1 target web (moved) 85.00% 1 30 s",
             "web (in bolt), from 24 Nov 2026 19:51 UTC until 24 Nov 2026 19:54 UTC.",
         ],
     );
@@ -234,7 +234,7 @@ Till          99 %  missed        98.75 %    10s       8s  100.00 %
             "Goal of 99% Missed by 1 of 2 targets Uptime 82.91% average of 3 targets Outages 2 ",
             "Counted in the figures above, but not towards the goal: backup.",
             "backup (not counted) 50.00% – 1 6 min 40 s – 100%",
-            "oven 100% 99% met – – 8 s 100% Till 98.75% 99% missed 1 10 s 8 s 100%",
+            "oven 100% 99% met – – 8 s 100% 1.0 ms 0% Till 98.75% 99% missed 1 10 s 8 s 100%",
         ],
     );
 }
@@ -351,7 +351,10 @@ fn a_gap_of_less_than_a_second_is_not_mentioned() {
     assert_eq!(report.targets[0].all.time.unobserved_ms, 300);
     assert_eq!(report.caveats(), [""; 0]);
     assert!(!report.text(usize::MAX).contains("300ms"), "{}", report.text(usize::MAX));
-    assert_has(&words(&report), &["Observed 99.97% of the time", "web 100% 99.97% Outages"]);
+    assert_has(
+        &words(&report),
+        &["Observed 99.97% of the time", "web 100% 99.97% 1.0 ms 0% Outages"],
+    );
 }
 
 #[test]
@@ -397,7 +400,7 @@ fn the_dates_above_a_strip_leave_room_for_each_other() {
     let mut report = operators(data.path(), &fleet, PERIOD, &Selection::default());
     report.request.month = Month::parse("2026-11");
     report.since = ago(23 * 86_400 * S);
-    assert_has(&words(&report), &["Observed 1 Nov 16 Nov web"]);
+    assert_has(&words(&report), &["Loss 1 Nov 16 Nov web"]);
 }
 
 #[test]

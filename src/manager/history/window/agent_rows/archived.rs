@@ -13,6 +13,7 @@ use crate::manager::history::archive::figures::{Figures, Slice};
 use crate::manager::history::archive::row::{CheckIn, DayRow, PackedChanges};
 use crate::manager::history::scope::Scope;
 use crate::manager::history::statistics::Statistics;
+use crate::manager::store::archive::DAY_MS;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{ByName, Failure, Wall};
@@ -172,9 +173,10 @@ impl<C: Statistics> HistoricalRow<C> {
         let Some(total) = figures.total() else { return };
         let excluded = scope.targets[&target.label].excluded.within(total.span);
         let counted = counted.without(&Spans::new(excluded.collect()));
+        let is_hourly = C::IS_HOURLY || scope.bucket_ms.is_some_and(|ms| ms < DAY_MS);
         for (era, group) in target.groups() {
             let periods = Spans::new(counted.within(era).collect());
-            if !C::IS_HOURLY && periods.covers(total.span) {
+            if !is_hourly && periods.covers(total.span) {
                 self.counts_mut(group).add_sum(total.span, &total.counts, now);
             } else if !periods.is_empty() {
                 figures.visit_slices(&periods, &mut |slice| {

@@ -64,6 +64,8 @@ pub struct HistoricalRow<C> {
     pub(super) check_ins: Vec<(Wall, JobRun)>,
     /// The probe statistics for each group that the target was in.
     counts: Vec<(Option<Name>, C)>,
+    /// See [`Scope::bucket_ms`].
+    bucket_ms: Option<u64>,
     /// The number of counted failures in a row that are too few for an outage so far.
     undecided_failures: u64,
     archived: Option<Box<ArchivedTimeline>>,
@@ -260,11 +262,11 @@ fn row_updater<'w, C: ResultAccumulator>(
                 let is_excluded = scoped.excluded.contains(at);
                 if let Some(counts) = row.recorded_counts(at, group, is_excluded) {
                     counts.add(at, now, answered_us, is_estimate);
-                    counts.add_loss(loss);
+                    counts.add_loss(at, now, loss);
                 } else if !is_excluded {
                     let counts = row.counts_mut(group);
                     counts.add(at, now, answered_us, is_estimate);
-                    counts.add_loss(loss);
+                    counts.add_loss(at, now, loss);
                     row.undecided_failures += u64::from(answered_us.is_none());
                 }
             }
@@ -304,7 +306,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
     ) -> HistoricalRow<C> {
         let timeline = RowTimeline::new(scope.read, Versioned::clone(&target.rules), Some(from));
         let recorder = scope.archiving.map(|_| Box::default());
-        HistoricalRow { timeline, assigned, recorder, ..HistoricalRow::default() }
+        let bucket_ms = scope.bucket_ms;
+        HistoricalRow { timeline, assigned, recorder, bucket_ms, ..HistoricalRow::default() }
     }
 
     /// Iterates over the target's probe statistics, which are kept separately for each group that
@@ -326,7 +329,7 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
             // Avoid `Vec`'s usual over-allocation. There is one large entry for each group that the
             // target has been in, and most targets never change groups.
             self.counts.reserve_exact(1);
-            self.counts.push((group.cloned(), C::default()));
+            self.counts.push((group.cloned(), C::with_bucket_ms(self.bucket_ms)));
         }
         &mut self.counts[index].1
     }

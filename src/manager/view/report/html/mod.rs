@@ -42,8 +42,11 @@ impl Report {
         let (kind, name, main) = if self.is_for_provider() {
             ("Line report", Some(leading_site(&self.sites[0].title)), self.provider_html())
         } else {
-            let main =
-                self.summary_html() + self.targets_html() + self.lists_html() + self.sites_html();
+            let main = self.summary_html()
+                + self.targets_html()
+                + self.chart_html()
+                + self.lists_html()
+                + self.sites_html();
             ("Availability report", self.request.customer.as_deref(), main)
         };
 
@@ -82,11 +85,12 @@ impl Report {
             _ if self.is_for_provider() => METHOD,
             UnobservedRule::Ignore => {
                 "Uptime is the share of the observed time in which a target was up. Excluded \
-                 maintenance and time that was not measured count neither as up nor as down."
+                 maintenance and time that was not measured count neither as up nor as down. \
+                 Latency is the median."
             }
             UnobservedRule::Down => {
                 "Uptime is the share of the time in which a target was known to be up. Excluded \
-                 maintenance does not count."
+                 maintenance does not count. Latency is the median."
             }
         }
     }

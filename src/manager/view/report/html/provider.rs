@@ -5,11 +5,15 @@ use crate::base::html::{Html, element, html};
 use crate::base::units::{format_latency, format_spaced_length, pluralize};
 use crate::manager::history::report::Report;
 use crate::manager::history::sites::Bands;
-use crate::manager::view::chart_axes::TimeAxis;
-use crate::manager::view::line_chart;
+use crate::manager::view::chart::Chart;
 use crate::manager::view::report::hours::{Hour, HourState, grid};
 use crate::manager::view::report::line_findings::LineFindings;
 use crate::model::maintenance::Span;
+use crate::model::stats::buckets::Grid;
+
+/// As many buckets as a printed page can show.
+const BUCKETS_MAX: u64 = 336;
+const BUCKET_MIN_MS: u64 = 10_000;
 
 impl Report {
     pub(super) fn provider_html(&self) -> Html {
@@ -48,16 +52,21 @@ fn figures(findings: &LineFindings<'_>) -> Html {
 
 fn chart(findings: &LineFindings<'_>) -> Html {
     let LineFindings { report, site, down, poor, inside, .. } = findings;
-    let axis =
-        TimeAxis::of_period(Span { from: site.since.unwrap_or(report.since), until: report.until });
-    let buckets: Vec<_> = axis.buckets().map(|span| report.samples.during([span])).collect();
+    let period = Span { from: site.since.unwrap_or(report.since), until: report.until };
+    let bucket_ms = period.length_ms().div_ceil(BUCKETS_MAX).max(BUCKET_MIN_MS);
+    let count = period.length_ms().div_ceil(bucket_ms).max(1) as usize;
+    let grid = Grid { from: period.from, bucket_ms, count };
+    let buckets: Vec<_> = grid.buckets().map(|span| report.samples.during([span])).collect();
     let bands = Bands {
         outages: down.time.iter().collect(),
         degraded: poor.time.iter().collect(),
         backup: site.backup.clone(),
         lan_faults: inside.iter().collect(),
     };
-    element("figure", line_chart::render(&axis, &buckets, &bands, &report.request.zone))
+    element(
+        "figure",
+        Chart::of_line(grid, &buckets, bands).render(&report.request.zone, Html::default()),
+    )
 }
 
 fn phases_table(findings: &LineFindings<'_>) -> Html {

@@ -1,4 +1,5 @@
 //! The table of targets in the HTML report: their figures, their verdicts and a strip of their days.
+//! A report on one target also has its chart.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,11 +10,24 @@ use crate::base::units::{format_count, pluralize};
 use crate::manager::history::report::goal::Verdict;
 use crate::manager::history::report::headings::Section;
 use crate::manager::history::report::part::{Row, counted_rows};
-use crate::manager::history::report::{Report, ReportStats};
+use crate::manager::history::report::{Report, ReportChart, ReportStats};
+use crate::manager::view::chart::Chart;
+use crate::manager::view::chart_axes::format_ms;
 use crate::model::Goal;
+use crate::model::maintenance::Span;
 
-const TITLES: [&str; 8] =
-    ["Uptime", "Goal", "Outages", "Down", "Allowed", "Excluded", "Unobserved", "Observed"];
+const TITLES: [&str; 10] = [
+    "Uptime",
+    "Goal",
+    "Outages",
+    "Down",
+    "Allowed",
+    "Excluded",
+    "Unobserved",
+    "Observed",
+    "Latency",
+    "Loss",
+];
 
 const VERDICTS_EXPLAINED: &str = "Each target must reach its goal; the average does not decide.";
 
@@ -77,6 +91,22 @@ impl Report {
         )
     }
 
+    pub(super) fn chart_html(&self) -> Html {
+        let Some(ReportChart { grid, interval, agents }) = &self.chart else {
+            return Html::default();
+        };
+        let outages = self
+            .outages
+            .iter()
+            .map(|it| Span { from: it.from, until: it.until.unwrap_or(self.until) });
+        let mut chart = Chart::of_target(*grid, outages.collect());
+        for (title, buckets) in agents {
+            chart.add_agent(title, None, buckets, *interval);
+        }
+        let drawing = chart.render(&self.request.zone, Html::default());
+        section("Latency and packet loss", element("figure", drawing))
+    }
+
     fn row_header(&self, row: Row<'_>) -> Html {
         let note = match row.target {
             target if target.removed => html!(" <i>(removed)</i>"),
@@ -90,7 +120,15 @@ impl Report {
 
     fn target_cells(&self, row: Row<'_>) -> Cells {
         let (verdict, allowed_ms) = self.assess(row).map(|of| (of.verdict, of.allowed_ms)).unzip();
-        self.cells(&row.part.stats, row.part.goal, verdict, allowed_ms)
+        let mut cells = self.cells(&row.part.stats, row.part.goal, verdict, allowed_ms);
+        let counted = &row.part.stats.counted;
+        let [.., latency, loss] = &mut cells;
+        *latency = counted
+            .latencies
+            .quantile(0.5)
+            .map(|us| html!("<span class=\"length\">{} ms</span>", format_ms(Some(us))));
+        *loss = counted.loss.short_percent().map(Html::text);
+        cells
     }
 
     fn cells(
@@ -112,6 +150,9 @@ impl Report {
             length(stats.time.excluded_ms),
             length(stats.listed_unobserved_ms()),
             Some(percent_html(stats.observed(), None)),
+            // The latencies of different targets don't add up to anything.
+            None,
+            None,
         ]
     }
 }

@@ -9,7 +9,7 @@ const FOLD = ".healthy, .sites details";
 /** The elements whose content comes from the script. */
 const SCRIPTED = ".live, [role=status]";
 /** The attributes that the user and the script add. */
-const LOCAL_ATTRIBUTES = ["open", "title"];
+const LOCAL_ATTRIBUTES = ["open", "title", "data-shown"];
 
 /** The rows that a reload wouldn't show in their place, and that stay because the user is on them. */
 const heldRows = [];

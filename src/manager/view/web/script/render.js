@@ -2,6 +2,7 @@
 
 const OUTLINE = "";
 const CLOSED = "details:not([open])";
+const CONTROL = "a[href], button";
 const DOWN_NAMES_MAX = 3;
 const TAG = /<[^>]*>/;
 const PATH_DATA = / d="[^"]*"/g;
@@ -78,14 +79,35 @@ function maskValues(markup) {
 	return markup.replace(/>[^<]+/g, ">…").replace(PATH_DATA, " d");
 }
 
-/** If the link with the focus goes, hands that to its row, or to another link to the same page. */
+function findControls(parent) {
+	return findAll(CONTROL, parent).filter((control) => control.checkVisibility());
+}
+
+/** If the control with the focus goes, hands that to the one that takes its place nearby. */
 function morphWithFocus(element, fresh) {
 	const focused = document.activeElement;
-	const row = focused.closest(ROW);
+	if (!focused.matches(CONTROL) || !element.contains(focused)) {
+		morph(element, fresh);
+		return;
+	}
+	const { top, bottom } = focused.getBoundingClientRect();
+	const wasOnScreen = bottom > 0 && top < innerHeight;
+	const places = [];
+	for (let parent = focused.parentNode; parent !== document; parent = parent.parentNode) {
+		places.push([parent, findControls(parent).indexOf(focused)]);
+	}
+
 	morph(element, fresh);
 	if (focused.isConnected) return;
-	const link = row ? findOne("a", row) : findAll("a").find((other) => other.href === focused.href);
-	link?.focus({ preventScroll: true });
+	for (const [parent, index] of places) {
+		const controls = parent.isConnected ? findControls(parent) : [];
+		if (controls.length === 0) continue;
+		const same = controls.find((other) => focused.href && other.href === focused.href);
+		const heir = same ?? controls[index] ?? controls.at(-1);
+		heir.focus({ preventScroll: true });
+		if (wasOnScreen) heir.scrollIntoView({ block: "nearest" });
+		return;
+	}
 }
 
 /** Leaves only the name in a held row whose target or site no longer exists. */
@@ -125,9 +147,20 @@ function isUserBelow(element) {
 	return next ? isUserOn(next) || isUserBelow(next) : isUserBelow(element.parentNode);
 }
 
+/** Moves the failing rows in a closed fold to the top, where they are seen when it opens. */
+function liftFailures(fold) {
+	for (const body of findAll("tbody", fold)) {
+		const failing = ["down", "unreachable", "slow"].flatMap((state) =>
+			findAll(`tr.${state}`, body),
+		);
+		if (failing.some((row, index) => row !== body.children[index])) body.prepend(...failing);
+	}
+}
+
 /** Opens the folds that hide a failure which a reload would show. */
 function unfoldFailures() {
 	for (const fold of findAll(CLOSED)) {
+		liftFailures(fold);
 		const hidesFailure = findAll(".down, .slow", fold).some((row) => unfoldedRows.includes(row.id));
 		if (!hidesFailure || clickedSummaries.has(fold.firstChild)) continue;
 		if (!isUserOn(fold) && !isUserBelow(fold)) fold.open = true;

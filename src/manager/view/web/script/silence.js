@@ -2,6 +2,7 @@
 
 /** How long an outcome remains after the next update, which shows whether there is a silence. */
 const OUTCOME_SHOWN_MS = 3000;
+const ANSWER_WITHIN_MS = 15000;
 
 function requestSilence(target, duration) {
 	const url = resolveUrl(`${findOne("h1 a").getAttribute("href")}api/v1/silences`);
@@ -10,6 +11,7 @@ function requestSilence(target, duration) {
 		headers: { "X-Page-Origin": location.origin },
 		redirect: "error",
 		referrerPolicy: "same-origin",
+		signal: AbortSignal.timeout(ANSWER_WITHIN_MS),
 	};
 	if (!duration) return fetch(`${url}?target=${target}`, { ...request, method: "DELETE" });
 	const silence = duration === "up" ? { target, until_up: true } : { target, for: duration };
@@ -29,6 +31,12 @@ function describeRefusal(response) {
 	return response.text();
 }
 
+function describeError(error) {
+	if (error.name === "TimeoutError") return "No answer from the manager, so this may not be done";
+	// The browser's own words for a failed connection are "Failed to fetch" or the like.
+	return `Not done: ${error instanceof TypeError ? "can't reach the manager" : error.message}`;
+}
+
 function showUntilUpdated(outcome, message) {
 	const text = new Text(message);
 	outcome.replaceChildren(text);
@@ -43,12 +51,12 @@ async function handleSilenceClick(event) {
 	const { target } = control.closest("[data-target]").dataset;
 	const outcome = findOne("[role=status]", control.closest(".row-action, main"));
 	try {
-		outcome.textContent = "";
+		outcome.textContent = "Sending…";
 		const response = await requestSilence(target, control.dataset.for);
 		if (response.ok) showUntilUpdated(outcome, describeSuccess(control));
 		else outcome.textContent = await describeRefusal(response);
 	} catch (error) {
-		showUntilUpdated(outcome, `Not done: ${error.message}`);
+		showUntilUpdated(outcome, describeError(error));
 	}
 }
 

@@ -363,7 +363,7 @@ fn what_is_not_known_yet_is_not_shown() {
         "<li><small>Uptime 10 min</small><strong><i>100%</i></strong><small></small></li><li></li><li></li>",
         "<nav aria-label=\"Range\"></nav>",
         // A unit is half a minute.
-        "<svg viewBox=\"-.5 0 20 180\"",
+        "<svg viewBox=\"-.5 0 20 257\"",
         "<p>None in 10 min.</p>",
     ] {
         assert!(page.contains(text), "{text}: {page}");

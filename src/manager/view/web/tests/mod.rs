@@ -8,6 +8,7 @@ mod golden;
 mod houses;
 mod many;
 mod paging;
+mod quality;
 mod scenes;
 mod sites;
 mod titles;
@@ -269,7 +270,7 @@ fn the_headline_names_up_to_three_targets() {
         assert!(page.contains(&format!("<title>{headline} · ")), "{headline}: {page}");
         let banner = part(&page, "id=\"verdict\"", "</section>");
         assert_eq!(banner.matches("for 4 min · ").count(), down, "{banner}");
-        assert!(!banner.contains("<table"), "{banner}");
+        assert!(!banner.contains("<table") && banner.contains("?state=down"), "{banner}");
     }
 }
 
@@ -282,13 +283,6 @@ fn many_outages_are_listed_by_name_instead_of_in_a_table() {
     assert!(!page.contains("<table class=\"matrix"), "{page}");
     let names = page.split("<p class=\"names\">").nth(1).unwrap().split("</p>").next().unwrap();
     assert_eq!(names.matches("<a class=\"marker down\"").count(), 9, "{names}");
-}
-
-#[test]
-fn a_chart_ends_with_the_latest_answer_however_long_the_interval_is() {
-    let page = page("/target/t0", 300, &[None, None]);
-    let (label, _) = page.split_once("</text>\n</svg>").expect("a chart with a label");
-    assert!(label.ends_with(">1.0 ms"), "{label}");
 }
 
 #[test]

@@ -513,8 +513,8 @@ fn a_screen_reader_gets_the_charts_and_the_uptime_column_in_words() {
     let _time = time::start(1);
     let scene = Scene::new(home, 6, Situation::Well);
     let chart = |path| part(&scene.page(path), "<svg class=\"chart", ">").to_string();
-    assert_has(&chart("/target/wiki"), &["pi 23 to 27 ms", "1 outage"]);
-    assert_has(&chart("/site/pi"), &["14 ms", "packet loss 0%"]);
+    assert_has(&chart("/target/wiki"), &["median 24 ms (23 to 27)", "1 outage"]);
+    assert_has(&chart("/site/pi"), &["14 ms", "0% loss"]);
     let page = scene.page("/");
     assert_has(part(&page, "<thead", "</thead>"), &["<th aria-labelledby=\"month-heading\">"]);
     assert_has(part(&page, "id=\"month-heading\"", "</span>"), &[">uptime 6 h"]);

@@ -191,7 +191,7 @@ fn the_page_and_the_reports_give_the_same_account_of_a_line() {
         "<rect class=\"outage\"",
         "<rect class=\"backup-line\"",
         "scale to 30%</text>",
-        "latest 18 ms",
+        "median 18 ms (15 to 30) · 2.7% loss, at worst 30%",
     ] {
         assert!(page.contains(text), "{text}: {page}");
     }
