@@ -55,7 +55,7 @@ impl Settings {
     pub(super) fn visit_rule_keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.describe("the latency above which a response is slow");
         keys.duration("slow", &mut self.slow, SLOW);
-        keys.describe("the percentage of lost packets at which a target is lossy; by default 10 for ping and DNS. `0` turns the warning off");
+        keys.describe("packet loss that makes a target lossy: a percentage, by default 10 for ping and DNS. `0` turns the warning off");
         keys.key_or_empty("loss", &mut self.loss, read_percentage, u32::to_string);
         keys.describe("consecutive failures before a target is down");
         keys.number("down_after", &mut self.down_after, RESULTS);
