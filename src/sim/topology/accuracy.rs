@@ -2,9 +2,7 @@
 //! after restarts.
 //!
 //! When several faults overlap, a few seconds can tip a rule that is at its threshold. More rules in
-//! the product would only move the threshold, so these failures are counted, and no count may rise.
-
-use std::ops::Range;
+//! the product would only move the threshold, so each of these failures is listed, with its cause.
 
 use super::check::{self, Checked};
 use super::{Twins, alerts, restarts};
@@ -36,30 +34,28 @@ pub enum Accuracy {
     SameAfterRestarts,
 }
 
-/// How often each check may fail on a range of seeds. Checks that aren't listed must not fail at all.
-struct Limits {
-    seeds: Range<u64>,
-    failures: &'static [(Accuracy, usize)],
-}
+/// The seeds up to this one keep every promise, and pass every check apart from the [`KNOWN_FAILURES`].
+pub const LAST_KNOWN: u64 = 1000;
 
-/// Lower a count when a change improves it, and never raise one. The ranges are nested, so that a short
-/// run is held to the strictest limits that cover it. They are those of the suite `library`, of
-/// `TCPMON_SCALE=10`, and of the release check.
-const LIMITS: [Limits; 3] = [
-    Limits { seeds: 1..13, failures: &[] },
-    Limits {
-        seeds: 1..301,
-        failures: &[(Accuracy::TargetAlertsAfterRestarts, 1), (Accuracy::SameAfterRestarts, 1)],
-    },
-    Limits {
-        seeds: 1..1001,
-        failures: &[
-            (Accuracy::TargetOutages, 1),
-            (Accuracy::TargetOutagesAfterRestarts, 1),
-            (Accuracy::TargetAlertsAfterRestarts, 1),
-            (Accuracy::SameAfterRestarts, 7),
-        ],
-    },
+/// The checks that fail, in the order of their seeds. Remove an entry when a change fixes it, and never add one.
+pub const KNOWN_FAILURES: &[(u64, Accuracy)] = &[
+    // A device fails just before the line and the power. After the manager's restarts, only the line's alert
+    // names it, and its own message comes when it is back.
+    (152, Accuracy::TargetAlertsAfterRestarts),
+    // The agent restarts just as the router answers again, so the LAN's outage extends into the provider's.
+    (320, Accuracy::SameAfterRestarts),
+    // The VPN fails 9 s after IPv4 has returned, and a firewall follows. Only the run with restarts reports it.
+    (378, Accuracy::SameAfterRestarts),
+    // The line fails 11 s after the router has returned. With the restarts, that stays one outage of the LAN.
+    (478, Accuracy::SameAfterRestarts),
+    // A power cut of 24 s lies within an outage of the line. Only the run with restarts tells them apart.
+    (513, Accuracy::SameAfterRestarts),
+    // The line fails 3 s after the switch has returned. With the restarts, that stays one outage of the LAN.
+    (575, Accuracy::SameAfterRestarts),
+    // The provider fails for 29 s, just after two hosters. Without the restarts, the servers are blamed.
+    (673, Accuracy::SameAfterRestarts),
+    // The router reboots for 24 s while a firewall blocks the line. The run with restarts lacks that outage.
+    (854, Accuracy::SameAfterRestarts),
 ];
 
 impl Accuracy {
@@ -99,22 +95,4 @@ impl Accuracy {
             }
         }
     }
-
-    /// Returns on how many of `seeds` this check may fail, or `None` if nobody has counted on those.
-    pub fn limit(self, seeds: &Range<u64>) -> Option<usize> {
-        let limits = LIMITS
-            .iter()
-            .find(|limits| limits.seeds.start <= seeds.start && seeds.end <= limits.seeds.end)?;
-        let listed = limits.failures.iter().find(|(check, _)| *check == self);
-        Some(listed.map_or(0, |(_, count)| *count))
-    }
-}
-
-#[test]
-fn a_run_has_the_strictest_limits_that_cover_its_seeds() {
-    let check = Accuracy::SameAfterRestarts;
-    assert_eq!(check.limit(&(1..13)), Some(0));
-    assert_eq!(check.limit(&(1..301)), Some(1));
-    assert_eq!(Accuracy::SiteCauses.limit(&(1..1001)), Some(0));
-    assert_eq!(check.limit(&(1000..1002)), None);
 }

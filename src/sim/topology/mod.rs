@@ -11,7 +11,7 @@
 //! ```
 //!
 //! Each seed runs twice, the second time with restarts of the agent and the manager. There are two
-//! kinds of check: the [`promises`] hold for every seed, and the failures of [`accuracy`] are counted.
+//! kinds of check: the [`promises`] hold for every seed, and the failures of [`accuracy`] are listed.
 
 mod accuracy;
 mod alerts;
@@ -31,7 +31,7 @@ use super::{brief_or, scaled, setting};
 use crate::base::sort::CompactSort;
 use crate::sys::clock::simulated::{self as time, SeededRng};
 use crate::sys::files::simulated as disk;
-use accuracy::Accuracy;
+use accuracy::{Accuracy, KNOWN_FAILURES, LAST_KNOWN};
 use site::{Outcome, Site};
 use world::World;
 
@@ -138,10 +138,9 @@ fn run_until(next: &AtomicU64, end: u64) -> Vec<Failure> {
     }
 }
 
-/// Returns why the `failures` on `seeds` are too many: broken promises, or a count that has risen.
-fn judge(seeds: &Range<u64>, failures: &[Failure]) -> Vec<String> {
-    /// The seeds up to this one are known to keep every promise.
-    const LAST_KNOWN: u64 = 1000;
+/// Returns what is wrong with the `failures` on `seeds`: broken promises, or inaccuracies that differ from
+/// the `known` ones.
+fn judge(seeds: &Range<u64>, failures: &[Failure], known: &[(u64, Accuracy)]) -> Vec<String> {
     /// How many of a thousand new seeds may break one.
     const BROKEN_PER_THOUSAND: u64 = 3;
 
@@ -152,10 +151,12 @@ fn judge(seeds: &Range<u64>, failures: &[Failure]) -> Vec<String> {
         complaints.push(format!("these seeds break a promise: {broken:?}"));
     }
     for check in Accuracy::ALL {
-        let failed = seeds_where(failures, &|failure| failure.inaccuracies.contains(&check));
-        if let Some(limit) = check.limit(seeds).filter(|limit| failed.len() > *limit) {
-            complaints
-                .push(format!("{check:?} may fail on {limit} seeds, but fails on {failed:?}"));
+        let mut failed = seeds_where(failures, &|failure| failure.inaccuracies.contains(&check));
+        failed.retain(|seed| *seed <= LAST_KNOWN);
+        let listed = known.iter().filter(|(seed, it)| *it == check && seeds.contains(seed));
+        let listed: Vec<u64> = listed.map(|(seed, _)| *seed).collect();
+        if failed != listed {
+            complaints.push(format!("{check:?} is listed for {listed:?}, but fails on {failed:?}"));
         }
     }
     complaints
@@ -165,18 +166,15 @@ fn seeds_where(failures: &[Failure], condition: &dyn Fn(&Failure) -> bool) -> Ve
     failures.iter().filter(|failure| condition(failure)).map(|failure| failure.seed).collect()
 }
 
-fn print_counts(seeds: &Range<u64>, failures: &[Failure]) {
+fn print_failures(seeds: &Range<u64>, failures: &[Failure]) {
     println!("seeds {} to {}: {} fail a check", seeds.start, seeds.end - 1, failures.len());
     println!(
         "  broken promises: {:?}",
         seeds_where(failures, &|failure| failure.has_broken_promise)
     );
     for check in Accuracy::ALL {
-        let count = seeds_where(failures, &|failure| failure.inaccuracies.contains(&check)).len();
-        match check.limit(seeds) {
-            Some(limit) => println!("  {check:?}: {count} (at most {limit})"),
-            None => println!("  {check:?}: {count}"),
-        }
+        let failed = seeds_where(failures, &|failure| failure.inaccuracies.contains(&check));
+        println!("  {check:?}: {failed:?}");
     }
 }
 
@@ -229,7 +227,7 @@ fn rare_losses_get_the_right_symptom() {
 }
 
 #[test]
-fn only_broken_promises_or_a_risen_count_fail_a_run() {
+fn only_broken_promises_or_a_difference_from_the_list_fail_a_run() {
     let failure = |has_broken_promise, inaccuracies: &[Accuracy]| Failure {
         seed: 5,
         has_broken_promise,
@@ -239,19 +237,22 @@ fn only_broken_promises_or_a_risen_count_fail_a_run() {
     let broken = || failure(true, &[]);
     let new = |count| Vec::from_iter((5000..).take(count).map(|seed| Failure { seed, ..broken() }));
     let different = || failure(false, &[Accuracy::SameAfterRestarts]);
+    let elsewhere = |seed| Failure { seed, ..different() };
+    let known = [(5, Accuracy::SameAfterRestarts)];
     for (seeds, failures, passes) in [
         (1..301, vec![different()], true),
-        (1..301, vec![different(), different()], false),
+        (1..301, vec![different(), elsewhere(6)], false),
+        (1..301, vec![elsewhere(6)], false),
+        (1..301, vec![], false),
+        (1..5, vec![], true),
         (1..301, vec![failure(false, &[Accuracy::SiteCauses])], false),
-        (1..301, vec![broken()], false),
-        (1..13, vec![different()], false),
-        (5000..6000, vec![different(), different()], true),
-        (1..1001, vec![broken()], false),
+        (1..1001, vec![failure(true, &[Accuracy::SameAfterRestarts])], false),
+        (5000..6000, vec![elsewhere(5000), elsewhere(5001)], true),
         (5000..6000, new(3), true),
         (5000..6000, new(4), false),
         (5000..5001, new(1), false),
     ] {
-        assert_eq!(judge(&seeds, &failures).is_empty(), passes, "{seeds:?}");
+        assert_eq!(judge(&seeds, &failures, &known).is_empty(), passes, "{seeds:?}");
     }
 }
 
@@ -263,8 +264,8 @@ fn every_fault_is_reported_at_the_right_object() {
     if is_looking_for_bug() {
         assert!(failures.is_empty());
     }
-    print_counts(&seeds, &failures);
-    let complaints = judge(&seeds, &failures);
+    print_failures(&seeds, &failures);
+    let complaints = judge(&seeds, &failures, KNOWN_FAILURES);
     assert!(complaints.is_empty(), "{}", complaints.join("\n"));
 }
 
