@@ -107,7 +107,7 @@ pub struct LineQuality {
     /// The longest round-trip time in microseconds, if the line itself was so slow that a handshake
     /// could be taken for a retransmission.
     pub slow_us: Option<u64>,
-    /// Whether the latest test has shown that a router limits the pings across the line.
+    /// Whether a router limits the pings across the line, and the regular ones alone may exceed that.
     pub limits_pings: bool,
 
     // Keepalives leave out the remaining fields, apart from `unanswered_ms`.

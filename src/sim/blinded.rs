@@ -20,8 +20,9 @@ use crate::model::{Mono, Wall};
 use crate::sys::clock::{self, simulated as time};
 use crate::sys::files::simulated as disk;
 
-/// The bound for intervals of up to 20 s and a `group_wait` of 10 s.
-const NOTIFIED_WITHIN: Duration = Duration::from_mins(3);
+/// The bound for intervals of up to 20 s and a `group_wait` of 10 s. The alert for a repeated outage waits
+/// three minutes on purpose.
+const NOTIFIED_WITHIN: Duration = Duration::from_secs(200);
 /// How long the faults continue after that, to see that no more messages come.
 const QUIET_FOR: Duration = Duration::from_secs(90);
 /// How long the recovery has to last if the same subject failed in the previous round too.

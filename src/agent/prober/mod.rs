@@ -371,8 +371,11 @@ impl Prober {
             self.record_events(&mut pool);
             if let Some((mut job, cost)) = taken {
                 job.started = now;
-                self.hand_over(pool, now);
                 let allowance = Allowance::new(Permit::adopt(job.class, cost), job.demand);
+                if !self.admit(&mut pool, &mut job) {
+                    continue;
+                }
+                self.hand_over(pool, now);
                 return Some((job, allowance));
             }
             skip_reason = SkipReason::Stall;

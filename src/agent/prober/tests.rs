@@ -45,9 +45,14 @@ impl Prober {
     /// Takes the next probe, if it is due.
     pub fn take(&self) -> Option<Job> {
         let mut pool = lock(&self.pool);
-        let job = pool.schedule.take_due(clock::mono(), SkipReason::Workers);
-        self.record_events(&mut pool);
-        job
+        loop {
+            let job = pool.schedule.take_due(clock::mono(), SkipReason::Workers);
+            self.record_events(&mut pool);
+            let mut job = job?;
+            if self.admit(&mut pool, &mut job) {
+                return Some(job);
+            }
+        }
     }
 }
 

@@ -105,6 +105,18 @@ impl Prober {
         }
     }
 
+    /// Charges a `job` to the budget for pings, which may reduce its retries. Returns `false` if it has been
+    /// postponed instead.
+    pub(super) fn admit(&self, pool: &mut PoolState, job: &mut Job) -> bool {
+        let free_at = self.path_clock.process_time(pool.path.extra_probe_at(job.slot));
+        if pool.schedule.postpone_extra(job, free_at) {
+            return false;
+        }
+        let now = self.path_clock.path_time(job.due.max(job.started));
+        job.retries = pool.path.start_probe(job.slot, job.retries, now);
+        true
+    }
+
     /// Records a result, or defers it if there was no response and the network may be at fault.
     pub(super) fn record_or_defer(
         &self,
@@ -117,10 +129,6 @@ impl Prober {
         let started = self.path_clock.path_time(job.started);
         let observation = Observation { is_dual_stack, ..observe(job, &sample, started) };
         pool.path.record_result(observation, (job.clone(), sample), self.path_clock.path_time(now));
-        if let Some(allowed_at) = pool.path.ping_allowed_at(job.slot) {
-            let free_at = self.path_clock.process_time(allowed_at);
-            pool.schedule.apply_ping_budget(job.slot, free_at, pool.path.is_down(job.slot));
-        }
         self.carry_out_actions(pool, now);
     }
 

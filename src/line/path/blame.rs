@@ -4,6 +4,9 @@
 //! An outage of the LAN or the line can be so brief that it ends before it is confirmed. After such
 //! an *interruption*, the target is probed again. If it responds, the failure is excused, and the
 //! interruption is reported. On a lossy line, the target gets several such chances.
+//!
+//! A router that limits pings may drop those of the same target in every interval. Where that is possible,
+//! a failure needs *proof*: enough unanswered requests that no limit can have dropped.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -30,13 +33,13 @@ pub(super) const CONFIRMED_AFTER: u32 = 2;
 /// For how long a mere stray loss can explain the failures of a target that may not be probed
 /// often.
 const STRAY_LOSS_EXPLAINS: Duration = Duration::from_secs(45);
-/// The longest wait for the burst that shows whether a router has dropped a target's pings.
-const BURST_WITHIN: Duration = Duration::from_secs(20);
-/// On a lossy line, retries can exceed a router's limit, which then drops the pings of the same target
-/// in each interval. After this many misses, its rechecks therefore don't wait for the budget.
-const URGENT_RECHECK_AFTER: usize = 4;
-/// Such a target is blamed only after this many misses. The rechecks make up for the delay.
-const LIMITED_MISSES_MIN: u32 = 8;
+/// The unanswered fair requests that prove a failure: those of one default probe, those of three if a router
+/// is known to limit pings or an interruption has cost the first ones, and those of six on a lossy line.
+const PROOF: u32 = 2;
+const LIMITED_PROOF: u32 = 6;
+const LOSSY_PROOF: u32 = 12;
+/// The longest wait for that proof. If it were much longer, a manager would report that results are missing.
+const PROOF_WITHIN: Duration = Duration::from_secs(30);
 
 /// What has caused the outcome of a probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,6 +50,8 @@ pub(super) enum Cause {
     Network,
     /// An interruption of the agent's network, which may not have been reported yet.
     Interruption,
+    /// A limit on pings, as far as is known. Later requests may still prove that the target is down.
+    PingLimit,
 }
 
 /// What to do with the oldest held result of a target.
@@ -57,6 +62,13 @@ pub(super) enum Ruling {
     Wait,
     /// Probe the target again, and wait for that result.
     Recheck,
+    /// The same, and hold back other pings until its requests are fair.
+    Prove,
+}
+
+/// Returns the unanswered probes at the start of `queue`.
+fn failures(queue: &VecDeque<HeldProbe>) -> impl Iterator<Item = &HeldProbe> {
+    queue.iter().take_while(|held| held.is_unanswered())
 }
 
 /// Judges probes by what is currently known about the network.
@@ -89,14 +101,50 @@ impl Judge<'_> {
             return Some(Cause::Network);
         }
         let is_known_to_be_down = counted >= LOSSY_MISSES_MIN
-            || (counted >= CONFIRMED_AFTER
-                && !self.may_be_packet_loss(probe)
-                && !self.may_be_ping_limit(probe));
+            || (counted >= CONFIRMED_AFTER && !self.may_be_packet_loss(probe));
         is_known_to_be_down.then_some(Cause::Target)
     }
 
     /// Rules on the oldest probe in a target's `queue`, which must not be empty.
     pub fn rule_on_oldest(&self, queue: &VecDeque<HeldProbe>, now: Mono) -> Ruling {
+        let ruling = self.rule_without_ping_limit(queue, now);
+        if !self.lacks_proof(queue) {
+            return ruling;
+        }
+        let is_late = now.since(queue[0].started) >= PROOF_WITHIN;
+        let is_still_failing = queue.iter().all(HeldProbe::is_unanswered);
+        match ruling {
+            Ruling::Release(Cause::Target) if !is_late && is_still_failing => Ruling::Prove,
+            Ruling::Release(Cause::Target) => Ruling::Release(Cause::PingLimit),
+            Ruling::Wait | Ruling::Recheck if is_late => Ruling::Release(Cause::PingLimit),
+            // The limit itself may have caused the loss that calls for this recheck.
+            Ruling::Recheck if self.counted(queue[0].target) >= CONFIRMED_AFTER => Ruling::Prove,
+            _ => ruling,
+        }
+    }
+
+    /// Returns whether a limit on pings may explain the failures at the start of `queue`.
+    fn lacks_proof(&self, queue: &VecDeque<HeldProbe>) -> bool {
+        let is_interrupted = failures(queue).any(|held| held.interruption.is_some());
+        let needed = if self.may_be_packet_loss(&queue[0]) {
+            LOSSY_PROOF
+        } else if self.meter.budget().is_limited() || is_interrupted {
+            LIMITED_PROOF
+        } else {
+            PROOF
+        };
+        failures(queue).any(|held| held.grant.needs_proof) && self.fair_misses(queue) < needed
+    }
+
+    /// Counts the fair requests that have gone unanswered in a row, up to the first response in `queue`.
+    fn fair_misses(&self, queue: &VecDeque<HeldProbe>) -> u32 {
+        let recorded =
+            self.evidence.peers().target(queue[0].target).map_or(0, |peer| peer.fair_misses);
+        failures(queue).fold(recorded, |sum, held| sum.saturating_add(held.grant.fair))
+    }
+
+    /// Like [`Judge::rule_on_oldest`], if all requests had been fair.
+    fn rule_without_ping_limit(&self, queue: &VecDeque<HeldProbe>, now: Mono) -> Ruling {
         let probe = &queue[0];
         if let Some(cause) = self.obvious_cause(probe) {
             return Ruling::Release(cause);
@@ -108,56 +156,21 @@ impl Judge<'_> {
             let may_be_blocked = self.state.awaits_far_ends();
             return if may_be_blocked { Ruling::Wait } else { Ruling::Release(Cause::Target) };
         }
-        if let Some(ruling) = self.rule_on_ping_limit(queue, now) {
-            return ruling;
-        }
         // A cut often begins as a stall, in which probes time out while late packets still arrive.
-        let mut failures = queue.iter().take_while(|held| held.is_unanswered());
-        if let Some(interruption) = failures.find_map(|held| held.interruption) {
+        if let Some(interruption) = failures(queue).find_map(|held| held.interruption) {
             // An interruption can explain the failure only if the target was not already down.
             if self.counted(probe.target) < CONFIRMED_AFTER {
-                return self.rule_after(Cause::Interruption, interruption.until, queue, now);
+                return self.rule_after_interruption(interruption.until, queue, now);
             }
         }
         if self.may_be_outage(probe, now) { Ruling::Wait } else { self.rule_on_packet_loss(queue) }
     }
 
-    /// Rules on the oldest probe in `queue`, if the agent's own pings may have exceeded a router's limit.
-    fn rule_on_ping_limit(&self, queue: &VecDeque<HeldProbe>, now: Mono) -> Option<Ruling> {
-        if !self.depends_on_ping_limit(queue[0].target) {
-            return None;
-        }
-        let budget = self.meter.budget();
-        let failures = || queue.iter().take_while(|held| held.is_unanswered());
-        if let Some(until) = failures().find_map(|it| budget.dropped_until(it.started, it.took)) {
-            return Some(self.rule_after(Cause::Network, until, queue, now));
-        }
-        let awaits_burst = failures().any(|held| {
-            budget.may_have_dropped(held.started) && now.since(held.started) < BURST_WITHIN
-        });
-        awaits_burst.then_some(Ruling::Wait)
-    }
-
-    /// Returns whether a router's limit on pings may explain the failure of `probe`.
-    fn may_be_ping_limit(&self, probe: &HeldProbe) -> bool {
-        let budget = self.meter.budget();
-        self.depends_on_ping_limit(probe.target)
-            && (budget.may_have_dropped(probe.started)
-                || budget.dropped_until(probe.started, probe.took).is_some())
-    }
-
-    /// Returns whether `target` is pinged across the line, and has not failed often enough to be down by
-    /// default. Until then, pings that a router drops must not count against it.
-    pub fn depends_on_ping_limit(&self, target: usize) -> bool {
-        let peer = self.evidence.peers().target(target);
-        peer.is_some_and(|peer| peer.ping_rate > 0.0 && peer.counted <= CONFIRMED_AFTER)
-    }
-
-    /// Rules on the oldest probe in `queue`, whose failures reach into a `cause` that lasted `until` then. It is
-    /// excused if the target responds afterwards. It gets two chances, because a line often returns unevenly.
-    fn rule_after(
+    /// Rules on the oldest probe in `queue`, whose failures reach into an interruption that lasted `until`
+    /// then. It is excused if the target responds afterwards. It gets two chances, because a line often
+    /// returns unevenly.
+    fn rule_after_interruption(
         &self,
-        cause: Cause,
         until: Mono,
         queue: &VecDeque<HeldProbe>,
         now: Mono,
@@ -165,7 +178,7 @@ impl Judge<'_> {
         let mut has_failed_since = false;
         for later in queue.iter().skip(1) {
             if later.response == Response::Answered {
-                return Ruling::Release(cause);
+                return Ruling::Release(Cause::Interruption);
             }
             if later.is_unanswered() && later.started >= until {
                 if self.may_be_outage(later, now) {
@@ -193,10 +206,7 @@ impl Judge<'_> {
         let has_responded = held_misses < queue.len();
         // The first failures may have been counted before the loss was noticed.
         let misses = self.counted(probe.target) as usize + held_misses;
-        let is_limited =
-            self.meter.budget().free_at().is_some() && self.depends_on_ping_limit(probe.target);
-        let misses_min = if is_limited { LIMITED_MISSES_MIN } else { LOSSY_MISSES_MIN };
-        if misses >= misses_min as usize {
+        if misses >= LOSSY_MISSES_MIN as usize || self.fair_misses(queue) >= LOSSY_PROOF {
             Ruling::Release(Cause::Target)
         } else if has_responded {
             Ruling::Release(Cause::Network)
@@ -205,16 +215,11 @@ impl Judge<'_> {
         }
     }
 
-    /// Returns whether a target with this `queue` is so close to being blamed that its recheck must not wait
-    /// for the budget for pings.
-    pub fn is_recheck_urgent(&self, queue: &VecDeque<HeldProbe>) -> bool {
-        let misses = self.counted(queue[0].target) as usize + queue.len();
-        self.meter.budget().free_at().is_some() && misses >= URGENT_RECHECK_AFTER
-    }
-
-    /// Returns whether an interruption or packet loss may explain the failure of `probe`.
+    /// Returns whether an interruption, packet loss or a limit on pings may explain the failure of `probe`.
     pub fn may_excuse(&self, probe: &HeldProbe) -> bool {
-        probe.interruptions(self.state).next().is_some() || self.may_be_packet_loss(probe)
+        probe.grant.needs_proof
+            || probe.interruptions(self.state).next().is_some()
+            || self.may_be_packet_loss(probe)
     }
 
     /// Returns whether the failure that was last blamed on `target` is the one that confirms its

@@ -10,7 +10,7 @@ use super::facts::{LanFacts, Reference};
 use super::far_ends::{Answers, FarEnd, FarEnds, is_web_port};
 use super::last_time::LastTime;
 use super::observation::{Contact, Dialled, Observation, Response};
-use super::peers::{Census, Peers, Period};
+use super::peers::{Census, Peers, Period, TargetPeer};
 use super::reference::{Expectations, Misses, Point, ReferencePoints, Route};
 use super::sides::{FAMILIES, family_of, other_side, side_of};
 use super::state::{Fault, LINE, Part, Phase, Recovery, State};
@@ -407,18 +407,16 @@ impl NetworkEvidence {
         }
     }
 
-    /// Records that another unanswered probe in a row was blamed on `target`.
-    pub fn record_blame(&mut self, target: usize) {
-        if let Some(peer) = self.peers.target_mut(target) {
-            peer.counted = peer.counted.saturating_add(1);
-        }
-    }
-
     /// Ends the series of unanswered probes that were blamed on `target`.
     pub fn reset_blame(&mut self, target: usize) {
         if let Some(peer) = self.peers.target_mut(target) {
             peer.counted = 0;
+            peer.fair_misses = 0;
         }
+    }
+
+    pub fn target_mut(&mut self, target: usize) -> Option<&mut TargetPeer> {
+        self.peers.target_mut(target)
     }
 }
 

@@ -8,6 +8,7 @@ use super::observation::{Observation, Response};
 use super::state::{Interruption, State};
 use super::surroundings::Address;
 use crate::base::units::AddressScope;
+use crate::line::quality::Grant;
 use crate::model::Mono;
 
 /// Maximum number of results to hold back. At this limit, their cause is decided without waiting
@@ -28,12 +29,19 @@ pub(super) struct HeldProbe {
     /// The brief network outage during which the probe started, if any. If several outages qualify,
     /// this is the one that ended last.
     pub interruption: Option<Interruption>,
+    /// What the budget for pings has allowed it.
+    pub grant: Grant,
 }
 
 impl HeldProbe {
     /// Describes a probe of `address`, which is `None` if it says nothing about the agent's
     /// network.
-    pub fn new(probe: &Observation, address: Option<Address>, now: Mono) -> HeldProbe {
+    pub fn new(
+        probe: &Observation,
+        address: Option<Address>,
+        grant: Grant,
+        now: Mono,
+    ) -> HeldProbe {
         let scope = address.map_or(AddressScope::Own, |address| address.scope);
         HeldProbe {
             target: probe.target,
@@ -43,6 +51,7 @@ impl HeldProbe {
             started: probe.started,
             took: now.since(probe.started),
             interruption: None,
+            grant,
         }
     }
 

@@ -59,7 +59,7 @@ use crate::model::Mono;
 use crate::model::line::{HostPosition, LineAddresses, LineSettings};
 use crate::probe::hop::{HopPing, HopReply, Purpose};
 use addresses::AddressTracker;
-use blame::{Cause, Judge, Ruling};
+use blame::{CONFIRMED_AFTER, Cause, Judge, Ruling};
 pub use checkpoint::Checkpoint;
 use checkpoint::{Saver, Situation};
 use checks::{Checks, Requests};
@@ -85,6 +85,9 @@ pub use trace::{Subject, TracedPath};
 const REVIEW_SPACING: Duration = Duration::from_millis(100);
 /// How often to review the agent's network while the cause of some failed probes is still unknown.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The debt of pings at which a target may be probed again while its verdict is open. Other extra pings
+/// wait until there is none.
+const RECHECK_DEBT: u32 = 2;
 
 /// An action that the network monitor asks its caller to perform. Actions must be performed in
 /// order.
@@ -257,20 +260,6 @@ impl<T> PathMonitor<T> {
         routers.gateway.router.zip(routers.destination).filter(|_| is_failing)
     }
 
-    /// Returns when the budget for pings allows the next recheck of `target`, if it applies to that.
-    pub fn ping_allowed_at(&self, target: usize) -> Option<Mono> {
-        let free_at = self.meter.budget().recheck_at()?;
-        if self.held.probes_of(target).is_some_and(|queue| self.judge().is_recheck_urgent(queue)) {
-            return None;
-        }
-        (self.evidence.peers().target(target)?.ping_rate > 0.0).then_some(free_at)
-    }
-
-    /// Returns whether `target` has been blamed for enough unanswered probes to confirm its outage.
-    pub fn is_down(&self, target: usize) -> bool {
-        self.judge().counted(target) >= blame::CONFIRMED_AFTER
-    }
-
     /// Returns the probe results that are held back until their cause is known.
     pub fn held(&self) -> impl Iterator<Item = &T> {
         self.held.results()
@@ -290,11 +279,47 @@ impl<T> PathMonitor<T> {
     }
 }
 
+/// Keeping the probes of ping targets within the budget for pings.
+impl<T> PathMonitor<T> {
+    /// Returns the earliest time for a probe of `target` ahead of its schedule.
+    ///
+    /// Such probes also wait between a loss and the test for a limit. Otherwise they would use up a router's
+    /// allowance during a short cut, and the targets would fail after it.
+    pub fn extra_probe_at(&self, target: usize) -> Mono {
+        let budget = self.meter.budget();
+        let is_paced = budget.is_enforced() || budget.is_untested();
+        match self.evidence.peers().target(target) {
+            Some(peer) if is_paced && peer.ping_rate > 0.0 => {
+                let is_urgent =
+                    peer.latest == Some(Response::Unanswered) && peer.counted <= CONFIRMED_AFTER;
+                budget.falls_to(if is_urgent { RECHECK_DEBT } else { 0 })
+            }
+            _ => Mono(0),
+        }
+    }
+
+    /// Records that a probe of `target` is starting, and returns how many of its `retries` it may make.
+    pub fn start_probe(&mut self, target: usize, retries: u32, now: Mono) -> u32 {
+        let held = self.held.probes_of(target).map_or(0, VecDeque::len) as u32;
+        match self.evidence.target_mut(target) {
+            Some(peer) if peer.ping_rate > 0.0 => {
+                let is_down = peer.counted > CONFIRMED_AFTER;
+                let may_confirm = peer.counted.saturating_add(held) >= CONFIRMED_AFTER;
+                peer.grant = self.meter.budget_mut().grant(retries + 1, is_down, may_confirm, now);
+                peer.grant.requests - 1
+            }
+            _ => retries,
+        }
+    }
+}
+
 /// Recording observations.
 impl<T> PathMonitor<T> {
     /// Submits a probe result, which is later returned to the caller in an [`Action::Record`]. A
     /// failure may be held back until it is known whether the agent's own network caused it.
-    pub fn record_result(&mut self, probe: Observation, result: T, now: Mono) {
+    pub fn record_result(&mut self, mut probe: Observation, result: T, now: Mono) {
+        let peer = self.evidence.target_mut(probe.target);
+        let grant = peer.map_or_default(|peer| std::mem::take(&mut peer.grant));
         let (update, address) = self.evidence.record_probe(&probe, now);
         if update.answer.is_some() {
             self.end_trace(Subject::Target(probe.target));
@@ -303,10 +328,10 @@ impl<T> PathMonitor<T> {
         if let Some(address) = address.filter(Address::is_remote) {
             self.addresses.start(now);
             if probe.pings > 0 && address.is_public() {
-                self.meter.budget_mut().charge(probe.pings, now);
-                let is_unanswered = probe.response == Response::Unanswered;
-                if is_unanswered && self.judge().depends_on_ping_limit(probe.target) {
-                    self.meter.budget_mut().record_failure(probe.started);
+                self.meter.budget_mut().settle(probe.pings, grant.requests, now);
+                if grant.fair == 0 && self.meter.budget().is_limited() {
+                    // Its loss would say nothing about the line.
+                    probe.first_packet = None;
                 }
             }
             if self.is_measuring() {
@@ -319,7 +344,7 @@ impl<T> PathMonitor<T> {
                 );
             }
         }
-        self.hold_or_release(HeldProbe::new(&probe, address, now), result);
+        self.hold_or_release(HeldProbe::new(&probe, address, grant, now), result);
         self.advance(now);
     }
 
@@ -493,7 +518,7 @@ impl<T> PathMonitor<T> {
     fn next_ping_at(&self) -> Option<Mono> {
         let times = [
             self.evidence.next_router_ping_at(),
-            self.tracer.next_at().map(|due| due.max(self.trace_allowed_at())),
+            self.tracer.next_at().map(|due| due.max(self.meter.budget().free_at())),
             self.checks.next_ping_at(&self.state, &self.evidence, &self.meter),
             self.next_meter_ping_at(),
             self.meter.sample_at().filter(|_| self.is_measuring()),
@@ -509,7 +534,7 @@ impl<T> PathMonitor<T> {
         }
         self.refresh_hosts();
         let mut pings = self.evidence.take_router_pings(now);
-        if now >= self.trace_allowed_at() {
+        if now >= self.meter.budget().free_at() {
             pings.extend(self.tracer.take_ping(now));
         }
         pings.extend(self.checks.take_connection(&self.state, &self.evidence, &self.meter, now));
@@ -522,10 +547,6 @@ impl<T> PathMonitor<T> {
         pings
     }
 
-    fn trace_allowed_at(&self) -> Mono {
-        self.meter.budget().free_at().unwrap_or_default()
-    }
-
     /// Charges the budget for those of the `pings` that cross the line, and updates its size.
     fn charge(&mut self, pings: &[HopPing], now: Mono) {
         let budget = self.meter.budget_mut();
@@ -535,7 +556,7 @@ impl<T> PathMonitor<T> {
         }
         for ping in pings.iter().filter(|ping| ping.port().is_none() && ping.ttl > 1) {
             if self.evidence.surroundings().classify(ping.destination).is_public() {
-                budget.charge(1, now);
+                budget.settle(1, 0, now);
             }
         }
     }
@@ -606,6 +627,7 @@ impl<T> PathMonitor<T> {
         // A manager must learn of a doubt before it sees the failures that it may explain.
         self.step(Cue::Review, now);
         self.held.remember_interruptions(&self.state);
+        self.meter.budget_mut().is_proof_awaited = false;
         for target in self.held.targets() {
             self.release_decided(target, now);
         }
@@ -744,6 +766,7 @@ impl<T> PathMonitor<T> {
     /// held. Otherwise holds it for a review.
     fn hold_or_release(&mut self, probe: HeldProbe, result: T) {
         if self.held.probes_of(probe.target).is_none()
+            && !(probe.grant.needs_proof && probe.is_unanswered())
             && let Some(cause) = self.judge().obvious_cause(&probe)
         {
             self.release(&probe, result, cause);
@@ -762,7 +785,8 @@ impl<T> PathMonitor<T> {
                     let Some((probe, result)) = self.held.pop(target) else { return };
                     self.release(&probe, result, cause);
                 }
-                Ruling::Recheck => {
+                ruling @ (Ruling::Recheck | Ruling::Prove) => {
+                    self.meter.budget_mut().is_proof_awaited |= ruling == Ruling::Prove;
                     if self.held.claim_recheck(target) {
                         self.actions.push_back(Action::Recheck(target));
                     }
@@ -780,9 +804,13 @@ impl<T> PathMonitor<T> {
             self.report_interruptions(probe);
         }
         let is_excused = cause != Cause::Target;
-        if probe.is_unanswered() && !is_excused {
-            self.evidence.record_blame(probe.target);
-            if self.judge().is_newly_down(probe.target) {
+        if probe.is_unanswered()
+            && matches!(cause, Cause::Target | Cause::PingLimit)
+            && let Some(peer) = self.evidence.target_mut(probe.target)
+        {
+            peer.counted = peer.counted.saturating_add((!is_excused).into());
+            peer.fair_misses = peer.fair_misses.saturating_add(probe.grant.fair);
+            if !is_excused && self.judge().is_newly_down(probe.target) {
                 self.tracer.request_target(probe.target, &self.evidence);
             }
         } else {

@@ -12,6 +12,7 @@ use super::last_time::LastTime;
 use super::observation::{Contact, Dialled, Observation, Response};
 use super::surroundings::{Address, Surroundings};
 use crate::base::units::AddressScope;
+use crate::line::quality::Grant;
 use crate::model::{Mono, network_of};
 
 /// A manager or remote agent that has sent nothing for this long is considered unresponsive.
@@ -43,6 +44,10 @@ pub(super) struct TargetPeer {
     pub counted: u32,
     /// The regular pings per second that cross the line. Only the address shows that, not the name.
     pub ping_rate: f32,
+    /// What the budget for pings has allowed the running probe.
+    pub grant: Grant,
+    /// The fair requests among the recorded probes that have gone unanswered in a row.
+    pub fair_misses: u32,
 }
 
 impl TargetPeer {

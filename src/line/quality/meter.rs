@@ -385,7 +385,9 @@ impl LineMeter {
             FirstPacket::Late(us) if !self.is_retransmission(point, us) => Fate::Timed(us),
             packet => packet.fate(),
         };
+        // Behind a limit, there are too few pings to do without the probes.
         let is_sampled = self.symptoms.is_sampling(sent)
+            && !self.budget().is_limited()
             && !self.symptoms.outliers[point]
             && self.hosts.get(point).is_some_and(|host| host.answers_echo);
         let source = if is_sampled { Source::SpareProbe } else { Source::Probe };

@@ -26,6 +26,7 @@ mod usual;
 mod window;
 
 pub use meter::{FirstPacket, LineMeter, Quality};
+pub use ping_budget::Grant;
 pub use symptoms::{Degradation, Episode};
 pub use usual::UsualLatency;
 

@@ -1,32 +1,37 @@
 //! Keeps the agent's pings across the line below a router's limit, which may be one a second.
 //!
 //! Each lost ping causes retries, rechecks and sampling, so a limit that is exceeded once would stay
-//! exceeded. All pings therefore draw on one budget: the next whole number per second above the regular
-//! rate. Rechecks, sampling and traces wait for it, and regular pings never do.
+//! exceeded. Every ping is therefore charged to one bucket, which imitates the strictest router that the
+//! regular pings would pass: it regains the next whole number of pings per second above their rate, and
+//! allows a *debt* of five. A request that fits into the bucket is *fair*, because no such router can
+//! have dropped it.
 //!
-//! That slows the search for loss, so the budget only applies where it is needed. When sampling starts, a
-//! *burst* of pings shows that. If it loses many, a second one follows at once: a limit has no allowance
-//! left for that, whereas a lossy line lets its usual share through. A router that allows large bursts passes
-//! this test, and only drops pings once that allowance is used up. The test is therefore repeated after
-//! further losses, less and less often while its result stays the same, and before a ping target is
-//! blamed for a failure that such a router may have caused.
+//! The first request of a regular probe is always sent. While the budget is *enforced*, every other ping
+//! has to fit, and those of a failing target come first. That slows the search for loss, so it is only
+//! enforced behind a limit, and while a verdict waits for fair requests.
+//!
+//! When sampling starts, a *burst* of pings tests for a limit. If it loses many, a second one follows at
+//! once: a limit has no allowance left for that, whereas a lossy line lets its usual share through. A router
+//! that allows large bursts passes this test, and only drops pings once that allowance is used up. The test
+//! is therefore repeated after further losses, less and less often while its result stays the same.
 
 use std::net::IpAddr;
-use std::ops::Range;
 use std::time::Duration;
 
 use crate::model::Mono;
 use crate::probe::hop::{HopPing, Purpose};
 
-/// How many pings the budget can be overdrawn by. A router that allows no more than this in a row, as
-/// is the default in Linux, drops any further ones without counting them.
+/// The number of pings in a row that a router is assumed to allow, which is the default in Linux.
 const DEBT_MAX: u32 = 5;
+/// A router that forwards this many regular pings a second is not presumed to have a limit.
+const UNLIMITED_RATE: f32 = 3.0;
+
 /// The number of pings in a burst, which passes if more than half are answered.
 const BURST_PINGS: u32 = 20;
 /// If it hasn't passed after this long, the second one is sent.
 const REPEATED_AFTER: Duration = Duration::from_millis(500);
 /// A router whose allowance is used up answers no more of that one.
-const EXHAUSTED_REPLIES_MAX: u32 = 2;
+const EXHAUSTED_REPLIES_MAX: u32 = 1;
 /// For how long before such a burst a limit may have been dropping pings.
 const EXHAUSTED_WITHIN: Duration = Duration::from_mins(1);
 /// For how long the result of a burst holds, unless losses call for another.
@@ -34,31 +39,35 @@ const VALID_FOR: Duration = Duration::from_hours(1);
 /// The number of losses that call for one after a new result, or after this long without any.
 const LOSSES_MIN: u32 = 3;
 const CALM_AFTER: Duration = Duration::from_mins(5);
-/// That number grows while the result stays the same. Beyond this, a lifted budget is no longer tested.
-const LOSSES_MAX: u32 = 12;
+/// That number doubles while the router passes the test. From this one on, it grows much faster.
+const SETTLED_LOSSES: u32 = 12;
+
+/// The requests that the budget has allowed a probe.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Grant {
+    pub requests: u32,
+    /// How many of them are fair.
+    pub fair: u32,
+    /// Whether a failure of the probe only counts once enough fair requests have gone unanswered.
+    pub needs_proof: bool,
+}
 
 #[derive(Debug, Default)]
 pub struct PingBudget {
     /// The number of regular pings a second.
     pub regular_rate: f32,
-    /// Each ping moves this time ahead by its share of the budget.
+    /// Each ping moves this time ahead by its [cost](PingBudget::cost).
     paid_until: Mono,
-    /// When the debt last reached its maximum.
-    overdrawn_at: Mono,
+    /// Whether the verdict on a target waits for fair requests.
+    pub is_proof_awaited: bool,
 
     /// Whether the bursts have shown a limit, or `None` before the first, and when the latest ended.
     pub is_limited: Option<bool>,
     tested_at: Mono,
-    /// When a limit last dropped pings, because of a burst or a lifted budget.
-    dropping: Range<Mono>,
     /// The number of losses since the latest test, the number that calls for another burst, and the latest loss.
     losses: u32,
     losses_max: u32,
     lost_at: Mono,
-    /// Whether a ping target has needed a retry since the latest burst.
-    has_retried: bool,
-    /// Whether the verdict on a ping target waits for a burst.
-    is_test_awaited: bool,
     /// The time and the destination of the next burst, and the time of the latest.
     pub next_burst: Option<(Mono, IpAddr)>,
     burst_at: Mono,
@@ -67,61 +76,72 @@ pub struct PingBudget {
     answered: u32,
 }
 
+/// Charging for pings.
 impl PingBudget {
-    /// Returns the earliest time for a ping that can wait, or `None` if the budget is lifted.
-    pub fn free_at(&self) -> Option<Mono> {
-        let may_be_limited = self.next_burst.is_some() || self.answered <= EXHAUSTED_REPLIES_MAX;
-        let applies = if self.pending > 0 { may_be_limited } else { self.is_limited? };
-        applies.then_some(self.paid_until)
+    pub fn is_enforced(&self) -> bool {
+        self.is_proof_awaited || self.is_limited()
     }
 
-    /// Like [`PingBudget::free_at`], for rechecks. They also wait between a loss and its burst, or they
-    /// would use up a router's allowance during a short cut, and the targets would fail after it. As a
-    /// large allowance passes a burst, they wait for the next one too if a ping target has lost a request.
-    pub fn recheck_at(&self) -> Option<Mono> {
-        let awaits_test = self.has_retried && self.losses > 0 && self.losses_max <= LOSSES_MAX;
-        if awaits_test || self.is_untested() { Some(self.paid_until) } else { self.free_at() }
+    /// Returns the time in which the bucket regains one ping.
+    fn cost(&self) -> Duration {
+        // The margin keeps rounding errors from leaving no room at all.
+        Duration::from_secs(1) / (self.regular_rate + 1.01) as u32
+    }
+
+    /// Returns when the debt will have fallen to this many pings.
+    pub fn falls_to(&self, debt: u32) -> Mono {
+        self.paid_until.before(self.cost() * debt)
+    }
+
+    /// Returns the earliest time for a ping that can wait.
+    pub fn free_at(&self) -> Mono {
+        if self.is_enforced() { self.paid_until } else { Mono(0) }
+    }
+
+    /// Charges a probe that is starting for as many of its `wanted` requests as it may send. Pass them
+    /// to [`PingBudget::settle`] when it has finished.
+    ///
+    /// Retries only guard against a false failure, so a target that `is_down` is the first to lose them.
+    /// Unless a limit is known, only a failure that `may_confirm` an outage needs proof.
+    pub fn grant(&mut self, wanted: u32, is_down: bool, may_confirm: bool, now: Mono) -> Grant {
+        let room = (0..DEBT_MAX).filter(|debt| self.falls_to(*debt) <= now).count() as u32;
+        let requests = match (self.is_enforced(), is_down) {
+            (false, _) => wanted,
+            (true, false) => room.clamp(1, wanted),
+            (true, true) => 1,
+        };
+        self.paid_until = self.paid_until.max(now).after(self.cost() * requests);
+        let is_cautious = self.is_limited() || (may_confirm && self.regular_rate < UNLIMITED_RATE);
+        Grant {
+            requests,
+            fair: requests.min(room),
+            needs_proof: room < wanted && !is_down && is_cautious,
+        }
+    }
+
+    /// Charges for the pings that were `sent`, less those that were `granted` in advance. A router
+    /// doesn't count the pings that it drops, which bounds the debt.
+    pub fn settle(&mut self, sent: u32, granted: u32, now: Mono) {
+        let cost = self.cost();
+        let paid_until = self.paid_until.max(now).after(cost * sent).before(cost * granted);
+        self.paid_until = paid_until.min(now.after(cost * DEBT_MAX));
+    }
+}
+
+/// Testing for a limit.
+impl PingBudget {
+    /// Returns whether the latest test has shown a limit, or the running one may still do so.
+    pub fn is_limited(&self) -> bool {
+        if self.pending == 0 {
+            return self.is_limited == Some(true);
+        }
+        self.next_burst.is_some() || self.answered <= EXHAUSTED_REPLIES_MAX
     }
 
     /// Returns whether there have been losses, and no burst shortly before.
-    fn is_untested(&self) -> bool {
+    pub fn is_untested(&self) -> bool {
         self.losses > 0
             && (self.is_limited.is_none() || self.lost_at.since(self.tested_at) >= VALID_FOR)
-    }
-
-    /// Returns whether further losses no longer call for a burst, because the router has passed several.
-    fn is_settled(&self) -> bool {
-        self.is_limited == Some(false) && self.losses_max > LOSSES_MAX
-    }
-
-    /// Returns whether a router's allowance may have run out when a ping was `sent`, which only another
-    /// burst can show.
-    pub fn may_have_dropped(&self, sent: Mono) -> bool {
-        let is_lifted = self.is_limited == Some(false) && !self.is_settled();
-        is_lifted && self.overdrawn_at >= sent && (self.burst_at < sent || self.pending > 0)
-    }
-
-    /// Returns until when a limit was dropping pings, if it did during a probe that was `sent` then and `took`
-    /// that long.
-    pub fn dropped_until(&self, sent: Mono, took: Duration) -> Option<Mono> {
-        let Range { start, end } = self.dropping;
-        (sent < end && sent.after(took) >= start).then_some(end)
-    }
-
-    /// Records that a ping target has failed a probe that was `sent` then, and is not yet down.
-    pub fn record_failure(&mut self, sent: Mono) {
-        self.is_test_awaited |= self.may_have_dropped(sent);
-    }
-
-    pub fn charge(&mut self, pings: u32, now: Mono) {
-        self.has_retried |= pings > 1;
-        // The margin keeps rounding errors from leaving no room at all.
-        let cost = Duration::from_secs(1) / (self.regular_rate + 1.01) as u32;
-        let latest = now.after(cost * DEBT_MAX);
-        self.paid_until = self.paid_until.max(now).after(cost * pings).min(latest);
-        if self.paid_until == latest {
-            self.overdrawn_at = now;
-        }
     }
 
     pub(super) fn record_loss(&mut self, sent: Mono) {
@@ -136,8 +156,8 @@ impl PingBudget {
     /// Records that the host at `ip` has answered an extra ping. A burst always follows such an answer, so
     /// that it meets neither a dead host nor a gap.
     pub(super) fn record_answer(&mut self, ip: IpAddr) {
-        let is_in_doubt = !self.is_settled() && self.losses >= self.losses_max.max(LOSSES_MIN);
-        if self.pending == 0 && (self.is_untested() || is_in_doubt || self.is_test_awaited) {
+        let is_in_doubt = self.losses >= self.losses_max.max(LOSSES_MIN);
+        if self.pending == 0 && (self.is_untested() || is_in_doubt) {
             self.next_burst = Some((Mono(0), ip));
         }
     }
@@ -181,19 +201,14 @@ impl PingBudget {
         } else {
             sent.before(REPEATED_AFTER)
         };
-        if previous != Some(is_limited) {
-            self.losses_max = LOSSES_MIN;
-            self.losses = 0;
-        } else if self.losses >= self.losses_max || !self.is_test_awaited {
+        self.losses = 0;
+        self.losses_max = match self.losses_max {
+            _ if previous != Some(is_limited) => LOSSES_MIN,
             // Behind a limit, each test displaces the pings that would prove a real loss.
-            self.losses_max = self.losses_max.saturating_mul(if is_limited { 8 } else { 2 });
-            self.losses = 0;
-        }
-        if is_limited {
-            self.dropping = dropped_from..now;
-        }
-        self.is_test_awaited = false;
-        self.has_retried = false;
+            losses if is_limited => losses.saturating_mul(16),
+            losses @ ..SETTLED_LOSSES => 2 * losses,
+            losses => losses.saturating_mul(32),
+        };
         self.tested_at = now;
         is_limited.then_some(dropped_from)
     }
@@ -202,6 +217,61 @@ impl PingBudget {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sim::ping_limit::PingLimit;
+    use crate::sys::clock::simulated::SeededRng;
+
+    const NOW: Mono = Mono(60_000_000);
+
+    #[test]
+    fn no_router_drops_a_fair_request() {
+        for burst in [5, 6, 50] {
+            let mut dice = SeededRng::new(burst.into());
+            let mut router = PingLimit::new(1, burst);
+            let mut budget = PingBudget::default();
+            let mut now = NOW;
+            let mut fair = 0;
+            let mut dropped = 0;
+            for _ in 0..2000 {
+                now = now.after(Duration::from_millis(dice.below(1600)));
+                let grant = budget.grant(1, false, false, now);
+                budget.settle(1, grant.requests, now);
+                let is_forwarded = router.forwards(now);
+                assert!(is_forwarded || grant.fair == 0, "burst {burst}, {now:?}");
+                fair += grant.fair;
+                dropped += u32::from(!is_forwarded);
+            }
+            assert!(fair > 500 && dropped > 100, "burst {burst}: {fair} fair, {dropped} dropped");
+        }
+    }
+
+    #[test]
+    fn only_a_limit_withholds_retries_and_only_a_possible_one_calls_for_proof() {
+        for (is_limited, regular_rate, debt, is_down, may_confirm, expected) in [
+            (true, 0.7, 3, false, false, (2, 2, false)),
+            (true, 0.7, 4, false, false, (1, 1, true)),
+            (true, 0.7, 5, false, false, (1, 0, true)),
+            (true, 0.7, 0, true, true, (1, 1, false)),
+            (false, 0.7, 5, false, false, (2, 0, false)),
+            (false, 0.7, 5, false, true, (2, 0, true)),
+            (false, 0.7, 5, true, true, (2, 0, false)),
+            (false, 20.0, 5, false, true, (2, 0, false)),
+        ] {
+            let mut budget =
+                PingBudget { regular_rate, is_limited: Some(is_limited), ..PingBudget::default() };
+            budget.settle(debt, 0, NOW);
+            let Grant { requests, fair, needs_proof } = budget.grant(2, is_down, may_confirm, NOW);
+            assert_eq!((requests, fair, needs_proof), expected, "{budget:?}");
+        }
+    }
+
+    #[test]
+    fn an_unused_retry_is_refunded() {
+        let mut budget = PingBudget::default();
+        let grant = budget.grant(2, false, false, NOW);
+        assert_eq!(budget.falls_to(2), NOW);
+        budget.settle(1, grant.requests, NOW);
+        assert_eq!(budget.falls_to(1), NOW);
+    }
 
     /// Loses one ping at that `minute`, and returns whether a burst follows, which the router passes.
     fn is_tested_after_loss(budget: &mut PingBudget, minute: u64) -> bool {

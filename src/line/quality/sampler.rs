@@ -68,7 +68,7 @@ impl Sampler {
     /// Returns the time between rounds, while heavy loss is suspected or proven.
     pub fn round_pace(&self, watch: &SymptomWatch) -> Option<Duration> {
         let is_fast = watch.suspicion.is_some_and(|suspicion| suspicion.is_likely)
-            && watch.budget.free_at().is_none()
+            && !watch.budget.is_enforced()
             && self.paid_until.since(self.last_round) < CREDIT + RESERVE;
         if is_fast {
             return Some(FAST_PACE);
@@ -78,11 +78,9 @@ impl Sampler {
 
     /// Returns when the next round is due.
     pub fn round_at(&self, watch: &SymptomWatch) -> Mono {
-        match self.round_pace(watch) {
-            _ if self.wants_round => self.last_round.after(FAST_PACE),
-            Some(pace) => {
-                self.last_round.after(pace).max(watch.budget.free_at().unwrap_or_default())
-            }
+        let pace = if self.wants_round { Some(FAST_PACE) } else { self.round_pace(watch) };
+        match pace {
+            Some(pace) => self.last_round.after(pace).max(watch.budget.free_at()),
             None => self.measured_at.after(IDLE_PACE),
         }
     }
@@ -126,8 +124,7 @@ impl Sampler {
         let pace =
             if watch.has_sampled_symptom() && !may_be_gap { RELAXED_PACE } else { FAST_PACE };
         let affordable_at = self.paid_until.before(CREDIT).min(last.after(SLOW_PACE));
-        let earliest =
-            last.after(pace).max(affordable_at).max(watch.budget.free_at().unwrap_or_default());
+        let earliest = last.after(pace).max(affordable_at).max(watch.budget.free_at());
         let due = hosts.iter().filter_map(|(point, host)| {
             Some((sample_due(point, host, watch, earliest)?, host.pinged_at, point))
         });

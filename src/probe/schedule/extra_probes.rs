@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use super::Schedule;
+use super::{Job, RECHECK_TAKES, Schedule};
 use crate::model::Mono;
-use crate::model::budget::Class;
 
 /// The maximum delay before an extra probe that tests whether the agent's own network works.
 pub(super) const CROSS_CHECK_WITHIN: Duration = Duration::from_secs(2);
@@ -28,17 +27,20 @@ impl Schedule {
         }
     }
 
-    /// Makes the extra probes of a target that has just been probed wait until `free_at`, because a router
-    /// limits pings.
-    ///
-    /// A target that `is_down` also loses its next retries, which only guard against a false failure. Those
-    /// of a few targets would exceed the limit.
-    pub fn apply_ping_budget(&mut self, index: usize, free_at: Mono, is_down: bool) {
-        if let Some(slot) = &mut self.slots[index] {
-            slot.is_on_ping_budget = true;
-            slot.is_backing_off = is_down && slot.class() == Class::Failing;
-            self.extra_ping_at = self.extra_ping_at.max(free_at);
+    /// Puts a `job` back if it is an extra probe that would start before `free_at`, and returns whether it
+    /// has. Regular probes never wait.
+    pub fn postpone_extra(&mut self, job: &Job, free_at: Mono) -> bool {
+        let Some(slot) = &self.slots[job.slot] else { return false };
+        let tick = slot.next_tick(job.due.before(Duration::from_micros(1)));
+        let waits = job.due < tick && job.due.max(job.started) < free_at;
+        if waits {
+            // A later probe might still be running at the tick.
+            self.set_due(
+                job.slot,
+                if free_at.after(RECHECK_TAKES) < tick { free_at } else { tick },
+            );
         }
+        waits
     }
 
     /// Resumes the probes that were slowed down because an outage of the line, which began at

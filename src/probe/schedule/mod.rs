@@ -58,8 +58,6 @@ const AHEAD_DIVISOR: u32 = 200;
 /// probe took longer, that duration is used instead. Either way, the estimate is capped at the
 /// target's timeout.
 const RECHECK_TAKES: Duration = Duration::from_secs(3);
-/// The time between extra probes on the budget for pings, which is only charged once they have finished.
-const EXTRA_PING_SPACING: Duration = Duration::from_secs(2);
 /// A successful probe that takes less than this counts as [`Class::Quick`].
 const QUICK_MAX: Duration = Duration::from_secs(1);
 /// How often a slowed interval is announced again. It must be well under an hour, because a report
@@ -120,8 +118,6 @@ struct Slot {
     /// The number of consecutive probes that the port refused.
     refusals: u32,
     is_backing_off: bool,
-    /// Whether extra probes wait for the budget for pings.
-    is_on_ping_budget: bool,
     /// Whether `due` is a time slot that this target has reserved for its next connection.
     ///
     /// If a port keeps refusing connections, the targets that share it take turns to connect. This
@@ -146,8 +142,6 @@ pub struct Schedule {
     /// The earliest time for the next unscheduled probe that tests the agent's network. Such probes
     /// are sent to other targets when one target stops responding.
     others_at: Mono,
-    /// The earliest time for an extra probe of a target that is on the budget for pings.
-    extra_ping_at: Mono,
 
     ports: Ports,
     /// Events waiting to be recorded: targets that were added or removed, skipped probes and
@@ -313,9 +307,6 @@ impl Schedule {
                 self.skip(index, due, now, reason);
             } else if let Some(until) = slot.wait_for_port(&mut self.ports, now) {
                 self.set_due(index, until);
-            } else if let Some(until) = slot.wait_for_ping_budget(&mut self.extra_ping_at, due, now)
-            {
-                self.set_due(index, until);
             } else {
                 return Some(Job {
                     target: Arc::clone(&slot.target),
@@ -400,7 +391,6 @@ impl Schedule {
             return;
         };
         slot.is_backing_off = slot.needs_backoff(&self.ports, now);
-        slot.is_on_ping_budget = false;
         slot.was_quick = now.since(job.started) < QUICK_MAX;
         let interval = slot.effective_interval(&self.ports, now);
         self.events.extend(slot.announce_interval(interval));
@@ -468,7 +458,6 @@ impl Slot {
             port,
             refusals: 0,
             is_backing_off: false,
-            is_on_ping_budget: false,
             has_turn: false,
             announced_interval_ms: interval_ms(target.interval),
             probes_until_repeat: 0,
@@ -580,24 +569,6 @@ impl Slot {
         let turn = ports.reserve_turn(port, now);
         self.has_turn = turn > now;
         self.has_turn.then_some(turn)
-    }
-
-    /// Returns the time until which a probe that is `due` must wait for the budget for pings, which is
-    /// free at `free_at`. If an extra probe may start now, this reserves its share.
-    fn wait_for_ping_budget(&self, free_at: &mut Mono, due: Mono, now: Mono) -> Option<Mono> {
-        if !self.is_on_ping_budget {
-            return None;
-        }
-        let tick = self.next_tick(due.before(Duration::from_micros(1)));
-        if tick == due {
-            return None;
-        }
-        if now < *free_at {
-            // A later probe might still be running at the tick.
-            return Some(if free_at.after(RECHECK_TAKES) < tick { *free_at } else { tick });
-        }
-        *free_at = now.after(EXTRA_PING_SPACING);
-        None
     }
 
     /// Returns the actual interval between probes. It can exceed the configured interval while

@@ -31,7 +31,7 @@ fn peers(targets: &str) -> Peers {
             silent_since: at(since),
             failed_at: at(failed),
             counted: 0,
-            ping_rate: 0.0,
+            ..TargetPeer::default()
         }));
     }
     peers

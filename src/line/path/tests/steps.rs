@@ -303,7 +303,7 @@ fn a_suspected_cut_that_a_review_ends_is_remembered_as_an_interruption() {
 #[test]
 fn a_target_is_no_longer_known_to_be_down_even_before_its_answer_is_released() {
     let mut monitor = holding();
-    (0..2).for_each(|_| monitor.evidence.record_blame(0));
+    monitor.evidence.target_mut(0).unwrap().counted += 2;
     let cause = |monitor: &PathMonitor<usize>| {
         monitor.judge().obvious_cause(&monitor.held.probes_of(0).unwrap()[0])
     };

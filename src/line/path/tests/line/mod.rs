@@ -412,7 +412,7 @@ impl Run<'_> {
                 let is_confirming = self.line.has_slow_failures && (1..3).contains(misses);
                 self.monitor.record_result(result, (result, now), now);
                 let tick = result.started.after(Duration::from_secs(self.line.interval_s));
-                let allowed_at = self.monitor.ping_allowed_at(result.target).unwrap_or(now);
+                let allowed_at = self.monitor.extra_probe_at(result.target);
                 let due = if is_confirming { tick.min(allowed_at) } else { tick };
                 self.events.push((due.max(now), Event::Probe(result.target)));
             }
@@ -478,7 +478,7 @@ impl Run<'_> {
                 }
             }
             Action::CrossCheck(target) | Action::Recheck(target) => {
-                let allowed_at = self.monitor.ping_allowed_at(target).unwrap_or(now);
+                let allowed_at = self.monitor.extra_probe_at(target);
                 for (at, event) in &mut self.events {
                     if matches!(event, Event::Probe(index) if *index == target) {
                         *at = allowed_at.min(*at).max(now);
@@ -558,9 +558,10 @@ impl Run<'_> {
             None => self.attempt(target, &host, now),
         };
         let is_prompt = added.is_some();
+        let may_retry = self.monitor.start_probe(target, 1, now) > 0 && !is_dropped;
         let retry_after = ms(if self.line.has_slow_failures { 1500 } else { 0 });
         let is_answered =
-            is_prompt || (!is_dropped && self.retry(target, &host, now.after(retry_after)));
+            is_prompt || (may_retry && self.retry(target, &host, now.after(retry_after)));
         let delay =
             if is_in_lan(&host) { ms(20) } else { self.delay(now) + added.unwrap_or_default() };
         let round_trip_us = 1000 * u64::from(host.port % 7) + micros(delay) + self.rng.below(3000);
@@ -577,7 +578,7 @@ impl Run<'_> {
             has_fallen_back,
             is_rejected: interception.unwrap_or(is_broken),
             first_packet: Some(packet),
-            pings: if host.port == 0 { 2 - u32::from(is_prompt) } else { 0 },
+            pings: if host.port == 0 { 1 + u32::from(may_retry && !is_prompt) } else { 0 },
             ping_rate: if host.port == 0 { 1.0 / self.line.interval_s as f32 } else { 0.0 },
             ..observation(target, host.ip, is_answered, now)
         };
