@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::damper::Damper;
-use super::{Hold, Holds, Rule, delays};
+use super::{Hold, Holds, ReceiverKind, Rule, delays};
 use crate::base::json::object_fields;
 use crate::model::alert::{Condition, TimedCondition};
 use crate::model::{Wall, millis};
@@ -154,7 +154,7 @@ impl LossPace {
 }
 
 /// What a receiver should know about a target.
-pub struct Advice {
+pub(super) struct Advice {
     /// This is `None` if its last message stands.
     pub condition: Option<TimedCondition>,
     /// What keeps news about loss from it.
@@ -174,11 +174,11 @@ impl Advice {
 
 /// Adds the `warning`, if there is one, to the condition that a target `is` in apart from its loss. The receiver
 /// was last `told` another.
-pub fn advise(
+pub(super) fn advise(
     warning: Option<LossWarning>,
     is: TimedCondition,
     told: Condition,
-    has_incidents: bool,
+    kind: ReceiverKind,
     pace: LossPace,
     now: Wall,
 ) -> Advice {
@@ -199,7 +199,9 @@ pub fn advise(
         Condition::Lossy => Advice::unless(warning.hold.filter(|hold| hold.mutes()), lossy),
         _ if !warning.is_lossy => Advice::tell(is),
         // An outage's incident is resolved first, and the warning then gets one of its own.
-        Condition::Down if has_incidents || warning.hold.is_some() => Advice::tell(is),
+        Condition::Down if kind == ReceiverKind::Incidents || warning.hold.is_some() => {
+            Advice::tell(is)
+        }
         Condition::Down => Advice::tell(Condition::Lossy.since(is.since)),
         _ => Advice::unless(paused(pace.warns_at).and(warning.hold).decisive, lossy),
     }
@@ -209,9 +211,7 @@ pub fn advise(
 mod tests {
     use super::*;
     use Condition::{Down, Fine, Flapping, Lossy, Slow};
-
-    const PEOPLE: bool = false;
-    const INCIDENTS: bool = true;
+    use ReceiverKind::{Incidents, People};
 
     fn hour(number: u64) -> Wall {
         Wall(number * 3_600_000)
@@ -261,23 +261,23 @@ mod tests {
     #[test]
     fn a_receiver_gets_one_warning_and_no_false_all_clear() {
         let now = hour(1);
-        for (rule, is, told, has_incidents, expected) in [
-            (None, Fine, Fine, PEOPLE, Some(Lossy)),
-            (None, Flapping, Lossy, PEOPLE, Some(Lossy)),
-            (None, Flapping, Flapping, PEOPLE, Some(Flapping)),
-            (None, Down, Lossy, PEOPLE, Some(Down)),
-            (None, Fine, Down, PEOPLE, Some(Lossy)),
-            (None, Fine, Down, INCIDENTS, Some(Fine)),
-            (Some(Rule::Dependency), Fine, Fine, PEOPLE, None),
-            (Some(Rule::Dependency), Fine, Slow, PEOPLE, None),
-            (Some(Rule::Dependency), Fine, Lossy, PEOPLE, Some(Lossy)),
-            (Some(Rule::Dependency), Fine, Down, PEOPLE, Some(Fine)),
-            (Some(Rule::Dependency), Flapping, Fine, PEOPLE, None),
-            (Some(Rule::Silence), Fine, Fine, INCIDENTS, None),
-            (Some(Rule::Silence), Fine, Lossy, INCIDENTS, None),
-            (Some(Rule::Lull), Fine, Lossy, PEOPLE, None),
-            (Some(Rule::Lull), Slow, Lossy, PEOPLE, Some(Slow)),
-            (Some(Rule::Lull), Fine, Fine, PEOPLE, Some(Fine)),
+        for (rule, is, told, kind, expected) in [
+            (None, Fine, Fine, People, Some(Lossy)),
+            (None, Flapping, Lossy, People, Some(Lossy)),
+            (None, Flapping, Flapping, People, Some(Flapping)),
+            (None, Down, Lossy, People, Some(Down)),
+            (None, Fine, Down, People, Some(Lossy)),
+            (None, Fine, Down, Incidents, Some(Fine)),
+            (Some(Rule::Dependency), Fine, Fine, People, None),
+            (Some(Rule::Dependency), Fine, Slow, People, None),
+            (Some(Rule::Dependency), Fine, Lossy, People, Some(Lossy)),
+            (Some(Rule::Dependency), Fine, Down, People, Some(Fine)),
+            (Some(Rule::Dependency), Flapping, Fine, People, None),
+            (Some(Rule::Silence), Fine, Fine, Incidents, None),
+            (Some(Rule::Silence), Fine, Lossy, Incidents, None),
+            (Some(Rule::Lull), Fine, Lossy, People, None),
+            (Some(Rule::Lull), Slow, Lossy, People, Some(Slow)),
+            (Some(Rule::Lull), Fine, Fine, People, Some(Fine)),
         ] {
             let warning = LossWarning {
                 since: hour(0),
@@ -286,8 +286,7 @@ mod tests {
                 hold: rule.and_then(|rule| Holds::at(now).when(rule, true).decisive),
                 pause: Duration::ZERO,
             };
-            let advice =
-                advise(Some(warning), is.since(now), told, has_incidents, LossPace::default(), now);
+            let advice = advise(Some(warning), is.since(now), told, kind, LossPace::default(), now);
             assert_eq!(advice.condition.map(|it| it.condition), expected, "{rule:?} {is} {told}");
         }
     }

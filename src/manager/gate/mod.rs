@@ -1,8 +1,8 @@
 //! The gate: decides what is announced, when, and how urgently.
 //!
-//! The board collects the facts about a subject, and [`decide`] turns them into a [`Verdict`]. Each
-//! receiver then compares that with what it was last told. The gate knows neither the board nor the
-//! receivers, and all its functions are pure.
+//! The board collects the facts about a subject, and [`decide`] turns them into a [`Verdict`]. For each
+//! receiver, [`rule_for`] then says which condition it should know, and the receiver sends the difference.
+//! The gate knows neither the board nor the receivers, and all its functions are pure.
 //!
 //! Only the gate can make a [`Hold`], or choose between several. The event log waits for some rules too, so
 //! the board asks about those as soon as it has their facts, and passes the answers on to [`decide`].
@@ -17,10 +17,13 @@
 //! | [`damper`] | how long a warning stays open if its trouble keeps coming back |
 //! | [`loss`] | when a receiver hears that a target is lossy |
 //! | [`urgency`] | which messages wake people |
+//! | [`receiver`] | how a verdict applies to people, and to services with incidents |
 
 pub mod damper;
 pub mod delays;
 pub mod loss;
+mod notified;
+mod receiver;
 mod rules;
 mod series;
 pub mod site;
@@ -29,6 +32,8 @@ pub mod unsteady;
 pub mod urgency;
 
 use loss::LossWarning;
+pub use notified::Notified;
+pub use receiver::{ReceiverFacts, ReceiverKind, Ruling, rule_for};
 use rules::Holds;
 pub use rules::{Hold, Rule};
 
@@ -186,6 +191,12 @@ impl Verdict {
         let Span { from, until } = latest.broken_server?;
         let is = Condition::Flapping.since(from);
         Some(Announcement { is, urgency: Urgency::Warning, notice_at: Some(until), ..latest })
+    }
+
+    /// Returns whether the subject is unstable or chronically poor, so that earlier messages matter.
+    pub fn is_recurring(self) -> bool {
+        self.latest()
+            .is_some_and(|it| it.notice_at.is_some() || it.broken_server.is_some() || it.is_chronic)
     }
 
     pub fn loss_warning(self) -> Option<LossWarning> {

@@ -41,6 +41,13 @@ pub enum Rule {
     NewAddress,
 }
 
+impl Rule {
+    /// Returns whether the rule delays an all-clear, rather than bad news.
+    pub fn holds_recovery(self) -> bool {
+        matches!(self, Rule::Damping | Rule::Lull)
+    }
+}
+
 /// A rule that holds a message, and when it will stop doing so, if that is known. Only the gate can make one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Hold {

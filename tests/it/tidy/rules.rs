@@ -47,7 +47,7 @@ const RESTRICTED_APIS: [(&str, &[&str], &[&str]); 3] = [
 ];
 
 /// The rules about a single file.
-pub const ALL: [fn(&Source) -> Vec<String>; 8] = [
+pub const ALL: [fn(&Source) -> Vec<String>; 9] = [
     module_header,
     banned_words,
     unfinished_work,
@@ -56,6 +56,7 @@ pub const ALL: [fn(&Source) -> Vec<String>; 8] = [
     sleeping_tests,
     ignored_tests,
     restricted_apis,
+    receivers_deciding,
 ];
 
 fn module_header(source: &Source) -> Vec<String> {
@@ -102,6 +103,14 @@ fn wide_atomics(source: &Source) -> Vec<String> {
         occurrences(source.product(), word).map(complain)
     });
     found.collect()
+}
+
+fn receivers_deciding(source: &Source) -> Vec<String> {
+    if !source.path.starts_with("src/manager/alerts/") {
+        return Vec::new();
+    }
+    let complain = |at| source.complain(at, "only the gate may branch on its rules");
+    occurrences(source.product(), "Rule::").map(complain).collect()
 }
 
 fn sleeping_tests(source: &Source) -> Vec<String> {
@@ -196,6 +205,7 @@ fn each_rule_finds_files_that_break_it() {
         ("src/net/a.rs", "//! x\nlet t = Instant::now();", 2),
         ("src/agent/a.rs", "//! x\nTcpStream::connect(a)", 2),
         ("src/net/a.rs", "//! x\nuse std::fs;", 2),
+        ("src/manager/alerts/a.rs", "//! x\nverdict.is_held_by(Rule::Lull)", 2),
         ("src/net/a.rs", "//! x\nlet f = File::open(p);", 2),
     ] {
         let source = Source::new(path, text);

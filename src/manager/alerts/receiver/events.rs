@@ -27,18 +27,17 @@ impl Receiver {
         finished_outages: Vec<AlertEvent>,
         now: Wall,
     ) -> (Vec<AlertEvent>, Vec<Change>) {
-        let closes_incident = |change: &Change| self.rule.has_incidents() && change.is_recovery();
         let (wanted, unwanted): (Vec<Change>, Vec<Change>) =
             differences.into_iter().partition(|change| {
                 let is_moot = (change.is.condition == Condition::Gone && self.is_unheard(change))
-                    || self.only_confirms(change)
-                    || self.is_usual_swing(source, change, now);
-                (self.wants(change.on) && !is_moot) || closes_incident(change)
+                    || self.ruling(source, &change.subject).is_moot(change, now);
+                (self.wants(change.on) && !is_moot) || self.closes_incident(change)
             });
         let mut ranked = Vec::new();
         for change in wanted {
             let Change { subject, was, is, .. } = &change;
-            let is_reminder = !is.differs_from(*was) && !self.has_developed(source, subject);
+            let is_reminder =
+                !is.differs_from(*was) && !self.ruling(source, subject).has_developed();
             let urgency = Reverse(self.urgency(source, &change));
             ranked.push(((is_reminder, urgency, source.is_minor(subject), is.condition), change));
         }

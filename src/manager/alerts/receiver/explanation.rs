@@ -1,8 +1,8 @@
 //! Explains what a receiver was last told about a subject, and why it has been told no more.
 
-use super::{Notified, Receiver};
+use super::Receiver;
 use crate::manager::board::AlertSource;
-use crate::manager::gate::{Rule, Verdict, delays};
+use crate::manager::gate::{Notified, Rule, Ruling, Verdict, delays};
 use crate::model::Wall;
 use crate::model::alert::{Condition, EventKind, Subject};
 use crate::model::wording::Closure;
@@ -69,7 +69,8 @@ impl Receiver {
         subject: &Subject,
         now: Wall,
     ) -> Option<Obstacle> {
-        let verdict = self.verdict(source, subject);
+        let ruling = self.ruling(source, subject);
+        let verdict = ruling.verdict;
         match verdict {
             Verdict::Close { reason: Some(Closure::Paused), .. } => return Some(Obstacle::Paused),
             Verdict::Close { reason: Some(Closure::AlertsOff), .. } => {
@@ -77,13 +78,11 @@ impl Receiver {
             }
             _ => {}
         }
-        if let Some(obstacle) = self.filtered_by(source, subject, verdict) {
+        if let Some(obstacle) = self.filtered_by(source, subject, ruling) {
             return Some(obstacle);
         }
         let has_news = self.has_news(source, subject, now);
-        let own = self.own_condition(source, subject, verdict, now);
-        let loss_hold = own.and_then(|is| self.with_loss(subject, verdict, is, now).hold);
-        if let Some(hold) = loss_hold.or(verdict.hold()).filter(|_| !has_news) {
+        if let Some(hold) = ruling.hold(now).filter(|_| !has_news) {
             let rule = hold.rule();
             let until = hold.until().map(|until| self.sends_at(subject, rule, until));
             return Some(Obstacle::Gate { rule, until });
@@ -105,8 +104,9 @@ impl Receiver {
         &self,
         source: &impl AlertSource,
         subject: &Subject,
-        verdict: Verdict,
+        ruling: Ruling<'_>,
     ) -> Option<Obstacle> {
+        let verdict = ruling.verdict;
         // Without `partly` in its `on`, a receiver only hears of the targets that its sites have lost.
         let is_of_others = matches!(subject, Subject::Locations(_))
             && verdict.hold().is_none()
@@ -120,7 +120,7 @@ impl Receiver {
         let knows_problem = self.last_told(subject).is_some_and(|told| !told.is_over());
         if !self.wants(kind) && (condition != Condition::Fine || knows_problem) {
             Some(Obstacle::Unsubscribed(kind))
-        } else if condition == Condition::MildlyDegraded && self.rule.has_incidents() {
+        } else if ruling.is_too_mild(condition) {
             Some(Obstacle::TooMild)
         } else {
             (condition == Condition::Trouble && self.is_unaffected(source, subject))
@@ -140,7 +140,7 @@ impl Receiver {
 
     /// Estimates when a message is sent that `rule` holds `until` that time.
     fn sends_at(&self, subject: &Subject, rule: Rule, until: Wall) -> Wall {
-        let is_late = subject.is_site() && !matches!(rule, Rule::Damping | Rule::Lull);
+        let is_late = subject.is_site() && !rule.holds_recovery();
         let wait = if is_late {
             self.rule.group_wait.min(delays::AWAY_WAIT)
         } else {

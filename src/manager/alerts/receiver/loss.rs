@@ -1,27 +1,14 @@
-//! Applies the gate's [rules for loss](crate::manager::gate::loss) to one receiver.
+//! Keeps track of the [pauses](LossPace) between a receiver's messages about loss.
 
 use super::Receiver;
 use crate::manager::board::AlertSource;
-use crate::manager::gate::Verdict;
-use crate::manager::gate::loss::{self, Advice, LossPace};
-use crate::model::Wall;
-use crate::model::alert::{Condition, EventKind, Notification, Subject, TimedCondition};
+use crate::manager::gate::loss::LossPace;
+use crate::model::alert::{Condition, Notification};
 
 impl Receiver {
-    /// Adds the warning about the loss of `subject` to the condition that it otherwise `is` in.
-    pub(super) fn with_loss(
-        &self,
-        subject: &Subject,
-        verdict: Verdict,
-        is: TimedCondition,
-        now: Wall,
-    ) -> Advice {
-        let warning = verdict.loss_warning().filter(|_| self.wants(EventKind::Slow));
-        let told = self.state.reported_condition(subject);
-        // The message in flight must not be held by a pause that it has begun.
-        let pace =
-            if self.state.in_flight.is_none() { self.state.loss_pace } else { LossPace::default() };
-        loss::advise(warning, is, told, self.rule.has_incidents(), pace, now)
+    /// Returns the pauses that apply now. The message in flight must not be held by one that it has begun.
+    pub(super) fn loss_pace(&self) -> LossPace {
+        if self.state.in_flight.is_none() { self.state.loss_pace } else { LossPace::default() }
     }
 
     /// Begins the pauses that follow `message`, unless it has left events for the next one.
@@ -37,7 +24,7 @@ impl Receiver {
                 }
                 (Condition::Lossy | Condition::Down, _) => {}
                 (_, Condition::Lossy) => {
-                    let warning = self.verdict(source, &event.subject).loss_warning();
+                    let warning = self.ruling(source, &event.subject).verdict.loss_warning();
                     pauses.extend(warning.map(|warning| warning.pause));
                 }
                 _ => {}

@@ -36,7 +36,7 @@ use std::time::Duration;
 pub use self::explanation::Obstacle;
 use self::identities::Routing;
 use self::state::is_site_problem;
-pub use self::state::{Notified, ReceiverState, SavedReceiver};
+pub use self::state::{ReceiverState, SavedReceiver};
 use super::coverage::{self, AgentReview, Incident, Observer, Review};
 use crate::base::time_zone::Zone;
 use crate::fleet::{BUILT_IN, Fleet, Selection};
@@ -215,7 +215,7 @@ impl Receiver {
         let was_open = !matches!(change.was.condition, Condition::Fine | Condition::Gone);
         let is_renewal = self.rule.format() == Some(&PayloadFormat::Alertmanager) && was_open;
         change.on == EventKind::Alive
-            || (self.rule.has_incidents() && change.is_recovery())
+            || self.closes_incident(change)
             || (is_renewal && !change.is_escalation())
     }
 
@@ -353,22 +353,23 @@ impl Receiver {
                 let has_resumed = review.agents.get(agent).is_some_and(AgentReview::has_news);
                 event.closure = (event.is_recovery() && !has_resumed).then_some(Closure::Unwatched);
             }
-            event.is_reminder =
-                self.is_reminder(event, &review) && !self.has_developed(source, &event.subject);
+            event.is_reminder = self.is_reminder(event, &review)
+                && !self.ruling(source, &event.subject).has_developed();
             if let Some(reminder) = event.describe_reminder(now) {
                 event.text += &format!("; {reminder}");
             }
         }
         for change in &unwanted {
             self.state.skip(&self.rule, change, now);
-            if let Some(since) = self.remaining_warning(source, change) {
+            if let Some(since) = self.ruling(source, &change.subject).remaining_warning(change) {
                 self.state.keep_warning(change.subject.clone(), since, now);
             }
             self.save_at = Some(now);
         }
         if !events.is_empty() {
             let warnings = events.iter().filter_map(|event| {
-                Some((event.subject.clone(), self.remaining_warning(source, event)?))
+                let since = self.ruling(source, &event.subject).remaining_warning(event)?;
+                Some((event.subject.clone(), since))
             });
             self.state.warnings_in_flight = warnings.collect();
             let message = Notification {

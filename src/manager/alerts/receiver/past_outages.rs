@@ -4,7 +4,6 @@ use super::Receiver;
 use super::state::covers;
 use crate::base::sort::CompactSort;
 use crate::manager::board::AlertSource;
-use crate::manager::gate::Rule;
 use crate::model::alert::{AlertEvent, Condition, EventKind, Subject};
 
 impl Receiver {
@@ -25,9 +24,9 @@ impl Receiver {
             if !matches!(outage.subject, Subject::Target(_)) {
                 let is_visible = outage.subject.is_site()
                     || !source.event(outage.change.clone(), &self.part).sites.is_empty();
-                let is_known = (self.state.knows_of(outage)
-                    && !self.has_missed(source, &outage.subject))
-                    || self.knows_as_chronic(source, &outage.subject);
+                let ruling = self.ruling(source, &outage.subject);
+                let is_known = (self.state.knows_of(outage) && !ruling.has_missed_outage())
+                    || ruling.knows_as_chronic();
                 return is_long && is_visible && !is_known;
             }
             let notified = self.state.notified.get(&outage.subject);
@@ -49,14 +48,6 @@ impl Receiver {
         }
         outages.compact_sort_by_key(|outage| outage.began());
         outages
-    }
-
-    /// Returns whether the alert about a site never arrived, as when the manager's own line was cut, and the
-    /// all-clear that would tell of that outage has to wait.
-    fn has_missed(&self, source: &impl AlertSource, subject: &Subject) -> bool {
-        let notified = self.state.notified.get(subject);
-        notified.is_some_and(|known| known.unsure && known.condition.is_site_outage())
-            && self.verdict(source, subject).is_held_by(Rule::Damping)
     }
 
     /// Returns whether the target of a finished `outage` joined the receiver's groups less than

@@ -3,25 +3,39 @@
 use super::Receiver;
 use crate::fleet::Selection;
 use crate::manager::board::{AlertSource, SiteReach, VisibleTrouble};
-use crate::manager::gate::Verdict;
-use crate::model::alert::{EventKind, Subject};
+use crate::manager::gate::{self, ReceiverFacts, ReceiverKind, Ruling};
+use crate::model::alert::{Change, EventKind, Subject};
 
 impl Receiver {
-    /// Returns the gate's verdict on the part of `subject` that concerns this receiver.
-    pub(super) fn verdict(&self, source: &impl AlertSource, subject: &Subject) -> Verdict {
-        match self.site_reach(source, subject) {
-            Some(reach) => reach.verdict,
-            None => source.verdict(subject, &self.part),
-        }
+    /// Asks the gate what this receiver is to know about `subject`.
+    pub(super) fn ruling(&self, source: &impl AlertSource, subject: &Subject) -> Ruling<'_> {
+        let reach = self.site_reach(source, subject);
+        let verdict = reach.map_or_else(|| source.verdict(subject, &self.part), |it| it.verdict);
+        let facts = ReceiverFacts {
+            is_site: subject.is_site(),
+            is_subscribed: self.concerns(subject),
+            wants_slow: self.wants(EventKind::Slow),
+            is_unaffected: self.is_unaffected(source, subject),
+            is_responding: source.is_responding(subject),
+            lost_at: reach.and_then(|reach| reach.lost_at),
+            regained_at: reach.and_then(|reach| reach.regained_at),
+            known: self.state.notified.get(subject),
+            last_told: if verdict.is_recurring() { self.last_told(subject) } else { None },
+            loss_pace: self.loss_pace(),
+        };
+        let kind =
+            if self.rule.has_incidents() { ReceiverKind::Incidents } else { ReceiverKind::People };
+        gate::rule_for(verdict, kind, facts)
+    }
+
+    /// Returns whether `change` resolves an incident, which is sent whatever the receiver has subscribed to.
+    pub(super) fn closes_incident(&self, change: &Change) -> bool {
+        self.rule.has_incidents() && change.is_recovery()
     }
 
     /// If `subject` is a partial outage, and the receiver only hears of those that affect its sites,
     /// returns how they are affected.
-    pub(super) fn site_reach(
-        &self,
-        source: &impl AlertSource,
-        subject: &Subject,
-    ) -> Option<SiteReach> {
+    fn site_reach(&self, source: &impl AlertSource, subject: &Subject) -> Option<SiteReach> {
         match subject {
             Subject::Locations(target)
                 if self.rule.has_default_events() && self.concerns(subject) =>

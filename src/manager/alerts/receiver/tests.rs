@@ -9,8 +9,7 @@ use crate::base::json::{self, Field};
 use crate::fleet::{Catalogue, KeyRule, parse_fleet};
 use crate::manager::board::{BlindSpot, SiteReach, Visibility, VisibleTrouble, Wording};
 use crate::manager::evaluate::blindness::Blindness;
-use crate::manager::gate::{self, Facts};
-use crate::manager::silences::Cause;
+use crate::manager::gate::{self, Facts, Notified};
 use crate::model::alert::{Condition, PayloadFormat, TimedCondition};
 use crate::model::maintenance::Span;
 use crate::net::delivery::{Attempt, Receipt, RefusedRecipient};
@@ -1163,7 +1162,7 @@ fn rule_with_format(body: PayloadFormat) -> AlertRule {
 
 /// Returns the state of a receiver that was notified at second 1 that `down` is down.
 fn notified_of(down: &str) -> ReceiverState {
-    let known = state::Notified::new(Condition::Down.since(at(1)), at(1));
+    let known = Notified::new(Condition::Down.since(at(1)), at(1));
     let notified = BTreeMap::from([(subject(down), known)]);
     ReceiverState { notified, named_at: Some(at(1)), ..ReceiverState::default() }
 }
@@ -1629,61 +1628,6 @@ fn flapping_and_trouble_are_marked_as_warnings() {
         play.change(change);
         play.until(1);
         assert!(play.tries[0].1.json().contains(r#""urgent":false"#), "{change}");
-    }
-}
-
-#[test]
-fn an_outage_ends_before_the_warning_and_a_silence_delays_that_only_for_people() {
-    let pager = || rule_with_format(PayloadFormat::PagerDuty);
-    let silence = Some(Cause::Silence);
-    for (rule, outage, muted, expected) in [
-        (chat(), "db down", None, Some(Condition::Fine)),
-        (chat(), "db partly up", None, Some(Condition::Fine)),
-        (chat(), "db slow", None, Some(Condition::Flapping)),
-        (chat(), "db slow", silence, None),
-        (chat(), "db down", silence, None),
-        (pager(), "db down", silence, Some(Condition::Fine)),
-        (chat(), "agent away", None, Some(Condition::Flapping)),
-        (pager(), "agent away", None, Some(Condition::Fine)),
-        (pager(), "agent trouble", None, Some(Condition::Fine)),
-    ] {
-        let mut play = Play::new(rule);
-        play.change(outage);
-        play.until(60);
-        let condition = Some(Condition::Flapping.since(at(60)));
-        let verdict = gate::decide(
-            Facts { condition, notice_at: Some(at(60)), muted, ..Facts::default() },
-            at(60),
-        );
-        let subject = subject(outage.split(' ').next().unwrap());
-        let hold = verdict.hold().map(gate::Hold::rule);
-        let found = play.receiver.as_notice(&subject, verdict.notice().unwrap(), hold, at(60));
-        assert_eq!(found.map(|is| is.condition), expected, "{outage} {muted:?}");
-    }
-}
-
-#[test]
-fn a_warning_opens_an_incident_only_for_a_recent_outage_after_the_last_recovery() {
-    let pager = || rule_with_format(PayloadFormat::PagerDuty);
-    let lull = Some(gate::Rule::Lull);
-    for (rule, last, outage_at, hold, expected) in [
-        (pager(), "db up", 61, None, Some(Condition::Fine)),
-        (pager(), "db up", 62, None, Some(Condition::Flapping)),
-        (pager(), "db up", 62, lull, None),
-        (pager(), "db slow", 0, None, Some(Condition::Flapping)),
-        (chat(), "db up", 0, lull, Some(Condition::Flapping)),
-        (chat(), "db flapping", 62, lull, None),
-    ] {
-        let mut play = Play::new(rule);
-        play.change("db slow");
-        play.until(60);
-        play.change(last);
-        play.until(120);
-        let condition = Some(Condition::Flapping.since(at(0)));
-        let facts = Facts { condition, notice_at: Some(at(outage_at)), ..Facts::default() };
-        let notice = gate::decide(facts, at(120)).notice().unwrap();
-        let found = play.receiver.as_notice(&subject("db"), notice, hold, at(120));
-        assert_eq!(found.map(|is| is.condition), expected, "{last} {outage_at} {hold:?}");
     }
 }
 
