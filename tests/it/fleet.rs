@@ -213,7 +213,7 @@ fn an_agent_keeps_probing_while_the_managers_key_file_is_missing() {
         manager.stderr.line("its keys are no longer valid");
         manager.stderr.line("no contact with agent attic");
         fs::copy(site.path("master.key"), site.path("own.key")).unwrap();
-        manager.stderr.line("agent attic connected");
+        manager.stderr.line("attic is back");
     }
     site.audited();
     attic.stderr.has_times("applied", 1);

@@ -87,9 +87,9 @@ fn a_job_reports_its_exit_code_to_the_url_that_add_prints() {
     get(url.server, "/target/backup").has("backup is waiting").has("every 1d, grace 2h24m");
 
     url.call("/3");
-    manager.stderr.line("backup down from local: the job reported exit code 3");
+    manager.stderr.line("backup down: the job reported exit code 3");
     ask(url.server, &format!("POST {}/0", url.path), &[], "the job's output").status(200);
-    manager.stderr.line("backup up from local");
+    manager.stderr.line("backup up");
     let status = site.reading(&["status"]);
     assert!(status.contains("on time") && !status.contains("µs"), "{status}");
 
@@ -164,7 +164,7 @@ fn a_cron_schedule_gets_the_zone_of_its_group_or_fleet() {
     let url = Url::find(&added).unwrap();
     get(url.server, "/target/backup").has("at 0,30 2 * * 1-5 in Europe/Berlin, grace 1h");
     url.call("?status=down&msg=disk+93%");
-    manager.stderr.line("backup down from local: the job reported status=\"down\": \"disk 93%\"");
+    manager.stderr.line("backup down: the job reported status=\"down\": \"disk 93%\"");
     get_with(url.server, &url.path, &[("User-Agent", "TelegramBot")]).has("ignored");
     url.call("");
     wait_for_output(&site, &["status"], "on time");
@@ -178,9 +178,9 @@ fn a_missed_call_is_an_outage_until_the_next_one() {
     let mut manager = serve_http(&site);
     let url = Url::of(&site, "sync");
     url.call("");
-    manager.stderr.line("sync down from local: no heartbeat within the period of 5s ");
+    manager.stderr.line("sync down: no heartbeat within the period of 5s ");
     url.call("");
-    manager.stderr.line("sync up from local after ");
+    manager.stderr.line("sync up after ");
 
     let report = wait_for_output(&site, &["report", "--json"], r#""outages":1"#);
     assert!(report.contains(r#""p50_us":null"#) && !report.contains(r#""ok":0"#), "{report}");
@@ -294,7 +294,7 @@ fn an_agent_receives_calls_while_the_manager_is_stopped() {
     manager.kill();
     till.call("/1");
     let mut manager = serve_http(&site);
-    manager.stderr.line("till down from shop: the job reported exit code 1");
+    manager.stderr.line("till down at shop: the job reported exit code 1");
     let secret = till.path.strip_prefix("/beat/").unwrap();
     let configuration = fs::read_to_string(site.path("shop/config.jsonl")).unwrap();
     assert!(!configuration.contains(secret), "{configuration}");
@@ -324,7 +324,7 @@ fn an_agent_that_is_restored_from_a_backup_keeps_the_newest_check_in() {
         Some((file, text))
     });
     url.call("/1");
-    manager.stderr.line("till down from shop: the job reported exit code 1");
+    manager.stderr.line("till down at shop: the job reported exit code 1");
     let state = site.path("manager/agents/shop.json");
     until("the failure", || fs::read_to_string(&state).ok()?.contains("\"failed\"").then_some(()));
 
@@ -332,7 +332,7 @@ fn an_agent_that_is_restored_from_a_backup_keeps_the_newest_check_in() {
     fs::write(file, backup).unwrap();
     let _agent = start();
     wait_for_output(&site, &["status", "till"], "the job reported a failure");
-    assert_eq!(manager.stderr.seen().matches("till up from shop after").count(), 0);
+    assert_eq!(manager.stderr.seen().matches("till up at shop after").count(), 0);
 }
 
 #[test]
@@ -365,11 +365,8 @@ fn the_guides_recipe_reports_the_result_of_a_nagios_plugin() {
     let recipe =
         recipe.replace("192.168.1.5:65430/beat/SECRET", &format!("{}{}", url.server, url.path));
     for (limit, expected) in [
-        (
-            "100%",
-            "disk down from local: the job reported exit code 2: \"DISK CRITICAL - free space: /",
-        ),
-        ("0%", "disk up from local"),
+        ("100%", "disk down: the job reported exit code 2: \"DISK CRITICAL - free space: /"),
+        ("0%", "disk up"),
     ] {
         let job = recipe.replace("10\\%", limit);
         // Cron would mail any output.

@@ -34,7 +34,7 @@ fn no_record_is_missing_after_kills_and_lost_connections() {
     let (mut gamma, _) = site.agent("gamma", &gamma_at.to_string());
     gamma.stderr.line(" loaded: ");
     let mut manager = Running::start(&mut site.manager(&["serve"]));
-    manager.stderr.line("agent gamma connected");
+    manager.stderr.connection_of("gamma");
     site.grows("gamma", 60);
     link.set(Link::default());
     site.grows("beta", 60);
@@ -140,7 +140,7 @@ fn a_target_is_announced_down_once_after_enough_failures() {
     let mut manager = site.serve(&[]);
     site.grows("local", 3);
     site.server.kill();
-    manager.stderr.line("t0 down from local: connect to ");
+    manager.stderr.line("t0 down: connect to ");
     // The announcement does not wait for the disk.
     let failed = |line: &&String| line.contains("\"ok\":false");
     until("the failures on the disk", || {
@@ -153,13 +153,13 @@ fn a_target_is_announced_down_once_after_enough_failures() {
     });
     manager.kill();
     let mut manager = site.serve(&[]);
-    manager.stderr.line("agent local connected");
+    manager.stderr.connection_of("local");
     site.grows("local", 8);
     site.reading_until(&["status", "--json"], "\"state\":\"down\"");
     let port = site.ports[0].to_string();
     let _server =
         Running::start(program("tcpmon-server").args(["--quiet", "--listen", port.as_str()]));
-    manager.stderr.line("t0 up from local after ");
+    manager.stderr.line("t0 up after ");
     let said = manager.stderr.seen();
     assert!(!said.contains("t0 down"), "{said}");
     let status = site.reading(&["status", "--json"]);

@@ -561,10 +561,9 @@ fn the_managers_reboot_is_announced_once_its_line_is_known_to_work() {
 
 #[test]
 fn a_recovery_that_overtakes_its_record_includes_the_start_of_the_line() {
-    for (line_s, expected) in [
-        (59, "the router of local was down for 2m ("),
-        (179, "the router of local was down for 1m ("),
-    ] {
+    for (line_s, expected) in
+        [(59, "Router was down for 2 min;"), (179, "the router was down for 1 min (")]
+    {
         let mut world = World::new(&["local"], "");
         world.sites[0].cut_at = Some(100);
         world.run(10);
@@ -579,7 +578,7 @@ fn a_recovery_that_overtakes_its_record_includes_the_start_of_the_line() {
         world.sites[0].cut_at = None;
         world.run(1);
         let events = world.board.events_after(0);
-        assert!(events.iter().any(|event| event.text.starts_with(expected)), "{events:#?}");
+        assert!(events.iter().any(|event| event.text.contains(expected)), "{events:#?}");
     }
 }
 
@@ -615,7 +614,7 @@ fn a_cut_is_logged_once_even_if_its_record_follows_the_reconnection() {
         world.sites[0].write_path(132);
         assert_starts(&world.finish(), &[]);
         let events = world.board.events_after(0);
-        let causes = events.iter().filter(|event| event.text.contains("branch was down for 20s"));
+        let causes = events.iter().filter(|event| event.text.contains("branch was down for 20 s"));
         assert_eq!(causes.count(), 1, "{delay}: {events:?}");
     }
 }
@@ -635,11 +634,11 @@ fn a_cut_is_logged_once_if_its_start_and_end_arrive_together() {
 #[test]
 fn the_log_waits_briefly_for_held_results_that_prolong_an_outage() {
     for (agent, cut_s, is_released, length) in [
-        ("branch", 60, true, "1m"),
-        ("local", 60, true, "1m5s"),
-        ("branch", 25, true, "30s"),
-        ("branch", 60, false, "1m"),
-        ("local", 60, false, "1m"),
+        ("branch", 60, true, "1 min"),
+        ("local", 60, true, "1 min 5 s"),
+        ("branch", 25, true, "30 s"),
+        ("branch", 60, false, "1 min"),
+        ("local", 60, false, "1 min"),
     ] {
         let mut world = World::new(&[agent], "");
         world.sites[0].cut_at = Some(100);
@@ -663,10 +662,9 @@ fn the_log_waits_briefly_for_held_results_that_prolong_an_outage() {
             site.probe(world.second, "www");
         }
         world.run(if is_released { 1 } else { 45 });
-        assert_starts(
-            &logged(&world)[..1],
-            &[&format!("the line of {agent} was down for {length}")],
-        );
+        let first = &logged(&world)[0];
+        assert!(first.starts_with("Internet "), "{first}");
+        assert!(first.contains(&format!(" was down for {length}")), "{first}");
     }
 }
 
@@ -795,7 +793,13 @@ fn a_degraded_line_is_announced_once_even_across_a_restart() {
     ];
     assert_starts(&world.finish(), &expected);
     let events = world.board.events_after(0);
-    assert_eq!(events.iter().filter(|event| event.text.contains("degraded")).count(), 2);
+    for news in [" is poor", " is back to normal"] {
+        assert_eq!(
+            events.iter().filter(|event| event.text.contains(news)).count(),
+            1,
+            "{events:?}"
+        );
+    }
 }
 
 #[test]

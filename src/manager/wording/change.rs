@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::loss::describe_loss;
 use super::site::SiteText;
-use super::style::{describe_period, duration_suffix, has_one_site};
+use super::style::{describe_period, duration_suffix, has_one_site, spaced_length};
 use super::viewpoints::describe_viewpoints;
 use super::wrong_answers::describe_wrong_answers;
 use crate::base::text::{Join, format_list, with_cause};
@@ -30,7 +30,7 @@ use crate::manager::gate::delays;
 use crate::model::alert::{Change, Condition, Subject, Urgency};
 use crate::model::maintenance::Span;
 use crate::model::wording::{
-    Closure, NOT_MEASURED, Reason, STILL_UNSTABLE, describe_outage_length,
+    Closure, NOT_MEASURED, Reason, STILL_UNSTABLE, Status, describe_outage_length,
 };
 use crate::model::{Certificate, Failure, Name, Wall};
 
@@ -85,7 +85,6 @@ pub(super) fn describe_change(
     let is_export = matches!(change.subject, Subject::Export(_));
     let is_fleet_file = matches!(change.subject, Subject::FleetFile(_));
     let zone = zone_of(board, &change.subject, audience);
-    let site = |agent| SiteText { board, agent, change, names, now };
     match subject {
         None if is_fleet_file && change.is_recovery() => {
             format!("manager {name} has loaded its fleet file")
@@ -107,13 +106,14 @@ pub(super) fn describe_change(
             }
         }
         None => describe_closure(board, &change.subject, name, names),
-        Some(SubjectIndex::Agent(agent)) if names.is_log() => site(agent).log_line(zone),
-        Some(SubjectIndex::Agent(agent)) => site(agent).alert_text(zone),
+        Some(SubjectIndex::Agent(agent)) => {
+            SiteText { board, agent, change, names, now }.describe(zone)
+        }
         Some(SubjectIndex::PartialOutage(target)) if change.is_past() => {
             let sites =
                 format_list(sites_of_past_loss(board, target, change, names), MAX_LISTED_NAMES);
             let period = describe_period(change, zone);
-            let length = names.length(change.counted());
+            let length = spaced_length(change.counted());
             format!(
                 "{sites} could not reach {name} from {period} ({length}), although others could"
             ) + &describe_series_of_losses(board, target, change, names)
@@ -126,7 +126,7 @@ pub(super) fn describe_change(
             let failure = index
                 .target()
                 .and_then(|target| board.rows.reported_failure(target, change.previous_span()));
-            let outage = describe_past_outage(board, name, change, names, zone);
+            let outage = describe_past_outage(board, name, change, zone);
             with_cause(&outage, failure.unwrap_or_default()) + &site.unwrap_or_default()
         }
         Some(SubjectIndex::Certificate(target)) => {
@@ -140,7 +140,7 @@ pub(super) fn describe_change(
         Some(SubjectIndex::PartialOutage(target)) if is_about_notice(change) => {
             let sites = format_list(unstable_sites(board, target, change, names), MAX_LISTED_NAMES);
             if change.is.is_fine() {
-                format!("{name} is stable again from {sites}{}", duration_suffix(change, names))
+                format!("{name} is stable again from {sites}{}", duration_suffix(change))
             } else {
                 format!(
                     "{name} keeps dropping out from {sites}, although others reach it; {SHORT_ONES_OMITTED}"
@@ -188,10 +188,9 @@ fn describe_closure(board: &Board, subject: &Subject, name: &str, names: Names<'
         }
         Some(Closure::Unconfirmed) => {
             let rows = &board.rows;
-            let unknown = if names.is_log() { "unknown" } else { NOT_MEASURED };
             let mut views = Vec::new();
             for (is_responding, words) in
-                [(Some(true), "reachable"), (Some(false), "still down"), (None, unknown)]
+                [(Some(true), "reachable"), (Some(false), "still down"), (None, NOT_MEASURED)]
             {
                 let agreeing = board
                     .rows_named(subject.name())
@@ -334,7 +333,7 @@ fn describe_lost_sites(
         losses.partition(|loss| loss.until.is_some());
     if ongoing.is_empty() {
         let sites = list_sites(&ended, names);
-        return format!("{name} is reachable again from {sites}{}", duration_suffix(change, names))
+        return format!("{name} is reachable again from {sites}{}", duration_suffix(change))
             + &describe_series_of_losses(board, target, change, names);
     }
 
@@ -364,9 +363,7 @@ fn describe_lost_sites(
         text += &format!("; it is reachable again from {}", list_sites(&ended, names));
     }
     if is_series(board, change, names.audience) {
-        // An alert gives the reason together with the time.
-        text += if names.is_log() { "; this keeps happening, so " } else { "; " };
-        text += "the all-clear will wait until it stays reachable";
+        text += "; the all-clear will wait until it stays reachable";
     }
     text
 }
@@ -465,14 +462,13 @@ fn describe_target(
     let rows = agreeing_rows(board, target, change.is.condition);
     let observers = describe_viewpoints(board, target, &rows, names);
 
-    let mut suffix = duration_suffix(change, names);
+    let mut suffix = duration_suffix(change);
     let is_up = matches!(change.is.condition, Condition::Fine | Condition::Lossy);
     let comma = if is_up { "" } else { "," };
-    if let Some(downtime) = downtime_of_series(board, change, names) {
-        let length =
-            length_by_clock(board, change, names).unwrap_or(names.length(change.counted()));
+    if let Some(downtime) = downtime_of_series(board, change) {
+        let length = length_by_clock(board, change).unwrap_or(spaced_length(change.counted()));
         suffix = format!("{comma} after {downtime} of downtime within {length}");
-    } else if let Some(length) = length_by_clock(board, change, names) {
+    } else if let Some(length) = length_by_clock(board, change) {
         suffix = format!("{comma} after {length}");
     }
     if change.is.is_fine() && !rows.is_empty() {
@@ -485,11 +481,8 @@ fn describe_target(
                 + "; it responds at the moment"
         }
         Condition::Down => with_failure(&format!("{name} down{observers}"), &rows, names.audience),
-        Condition::Flapping if names.is_log() => {
-            format!("{name} flapping{observers}: its outages are not reported one by one")
-        }
         Condition::Flapping => {
-            let word = names.word(Condition::Flapping);
+            let word = Status::Unstable.complement();
             format!("{name} {word}{observers}: it keeps dropping out; {SHORT_ONES_OMITTED}")
         }
         Condition::Slow => {
@@ -529,23 +522,22 @@ fn describe_target(
 
 /// Returns the length of the outage that `change` ends, if a dependency's outage interrupted it. The downtime alone
 /// would contradict the times in the message.
-fn length_by_clock(board: &Board, change: &Change, names: Names<'_>) -> Option<String> {
+fn length_by_clock(board: &Board, change: &Change) -> Option<String> {
     let SubjectIndex::Target(target) = board.find_subject(&change.subject)? else { return None };
     let unreachable =
         periods_in(&board.rows.target_timeline(target).changes, &[State::Unreachable]);
     let unreachable_ms =
         unreachable.overlap_ms(change.was.since, change.is.since).min(change.uncounted_ms);
     let is_interrupted = change.was.condition == Condition::Down && unreachable_ms > 0;
-    (is_interrupted && !names.is_log())
-        .then(|| describe_outage_length(millis(change.counted()), unreachable_ms, 0))
+    is_interrupted.then(|| describe_outage_length(millis(change.counted()), unreachable_ms, 0))
 }
 
 /// Returns for how long a target was down, if `change` ends an alert about several of its outages.
-fn downtime_of_series(board: &Board, change: &Change, names: Names<'_>) -> Option<String> {
+fn downtime_of_series(board: &Board, change: &Change) -> Option<String> {
     let SubjectIndex::Target(target) = board.find_subject(&change.subject)? else { return None };
     let uptime = board.targets[target].steadiness.uptime_within(change.previous_span())?;
     let downtime = change.counted().checked_sub(uptime)?;
-    (change.was.condition == Condition::Down && !names.is_log()).then(|| names.length(downtime))
+    (change.was.condition == Condition::Down).then(|| spaced_length(downtime))
 }
 
 /// Returns a suffix with the downtime of each site whose series of losses `change` ends.
@@ -559,10 +551,10 @@ fn describe_series_of_losses(
     for (agent, site) in &board.targets[target].partial_outage.sites.by_agent {
         let uptime = site.steadiness.uptime_within(change.previous_span());
         let (Some(uptime), Some(loss)) = (uptime, site.finished.all().last()) else { continue };
-        if names.audience.has_agent(agent) && !names.is_log() {
+        if names.audience.has_agent(agent) {
             let counted = loss.span().length().saturating_sub(uptime);
             let measured = time_without(&board.rows, target, agent, loss.span());
-            let downtime = names.length(counted.max(measured));
+            let downtime = spaced_length(counted.max(measured));
             clauses.push(format!("{downtime} from {}", names.site(agent.as_str())));
         }
     }
@@ -617,7 +609,7 @@ fn describe_failing_sites(board: &Board, target: TargetNo, names: Names<'_>) -> 
 
 /// Returns a suffix that names the site of a grouped target, if only one agent probes it.
 fn describe_site_of(board: &Board, target: TargetNo, names: Names<'_>) -> Option<String> {
-    board.rows.name_and_group(target).1.filter(|_| names.is_log() || !has_one_site(board))?;
+    board.rows.name_and_group(target).1.filter(|_| !has_one_site(board))?;
     let agents = board.rows.views_of(target).map(|row| &row.agent);
     let [site] = names.sites(agents)[..] else { return None };
     Some(format!(", as seen from {site}"))
@@ -641,28 +633,18 @@ fn describe_unaffected(
 }
 
 /// Describes an outage that was discovered only after it ended.
-fn describe_past_outage(
-    board: &Board,
-    name: &str,
-    change: &Change,
-    names: Names<'_>,
-    zone: &Zone,
-) -> String {
+fn describe_past_outage(board: &Board, name: &str, change: &Change, zone: &Zone) -> String {
     let period = describe_period(change, zone);
-    let by_clock = length_by_clock(board, change, names);
+    let by_clock = length_by_clock(board, change);
     let omits_gaps = change.uncounted_ms > 0 && by_clock.is_none();
-    let mut duration = by_clock.unwrap_or(names.length(change.lasted().unwrap_or_default()));
-    if let Some(downtime) = downtime_of_series(board, change, names) {
+    let mut duration = by_clock.unwrap_or(spaced_length(change.lasted().unwrap_or_default()));
+    if let Some(downtime) = downtime_of_series(board, change) {
         duration = format!("{downtime} within {duration}");
     }
     if omits_gaps {
         duration += ", not counting gaps";
     }
-    if names.is_log() {
-        format!("{name} was down from {period} ({duration})")
-    } else {
-        format!("{name} was down for {duration}, from {period}")
-    }
+    format!("{name} was down for {duration}, from {period}")
 }
 
 /// Describes which agents observed something, as in `from attic, cellar` or `from all 3 agents`.
@@ -682,7 +664,7 @@ mod tests {
     #[test]
     fn a_recovery_names_no_agents_if_the_target_has_failed_again() {
         for (results, expected) in
-            [("x x x", "web up after 30s"), ("+ +", "web up from a (1 of 2) after 30s")]
+            [("x x x", "web up after 30 s"), ("+ +", "web up from a (1 of 2) after 30 s")]
         {
             let mut play = Play::new(&["a", "b"], &["web"], MAJORITY);
             play.rows(50, "a", results);

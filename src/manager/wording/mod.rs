@@ -5,7 +5,6 @@ mod loss;
 mod site;
 mod site_alert;
 mod site_episode;
-mod site_log;
 mod style;
 mod viewpoints;
 mod wrong_answers;

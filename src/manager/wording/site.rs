@@ -1,9 +1,9 @@
-//! Gathers what the log and alerts say about a change of a site.
+//! Gathers what is said about a change of a site.
 
 use std::borrow::Cow;
 use std::time::Duration;
 
-use super::style::{duration_suffix, spaced_latency};
+use super::style::{duration_suffix, spaced_latency, spaced_length};
 use crate::base::text::{Join, format_list, list_if_any, with_cause};
 use crate::base::units::{AddressScope, Family};
 use crate::manager::board::{
@@ -90,7 +90,7 @@ impl SiteText<'_> {
     pub fn describe_lookups(&self) -> Option<String> {
         let trouble = self.change.previous_span();
         let failure = self.timeline().unresolved_at(trouble.from)?;
-        let length = self.names.length(failure.until.min(trouble.until).since(failure.from));
+        let length = spaced_length(failure.until.min(trouble.until).since(failure.from));
         Some(format!(" after {length} without a name server"))
     }
 
@@ -133,7 +133,7 @@ impl SiteText<'_> {
         let mut causes = Vec::new();
         for alike in group_by_cause(outages) {
             let first = alike[0];
-            let mut length = self.names.length(alike.iter().map(SiteOutage::length).sum());
+            let mut length = spaced_length(alike.iter().map(SiteOutage::length).sum());
             if let count @ 2.. = alike.len() {
                 length += &format!(" in {count} outages");
             }
@@ -178,11 +178,15 @@ impl SiteText<'_> {
             },
             (Condition::Fine, Condition::Trouble) => match self.describe_lookups() {
                 Some(suffix) => format!("reports that {NAMES_RESOLVE_AGAIN}{suffix}"),
-                None => format!("works again{}", duration_suffix(change, names)),
+                None => format!("works again{}", duration_suffix(change)),
             },
+            // Only the log has this change, which follows no problem.
+            (Condition::Fine, Condition::Fine | Condition::Gone) if !change.is_past() => {
+                return Some(format!("agent {name} connected"));
+            }
             _ => return None,
         };
-        let is_own = name.names_built_in() && !names.is_log();
+        let is_own = name.names_built_in();
         Some(if is_own { format!("the manager {state}") } else { format!("agent {name} {state}") })
     }
 

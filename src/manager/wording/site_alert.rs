@@ -1,4 +1,4 @@
-//! The texts of alerts about sites.
+//! The texts about sites, for alerts and the log.
 //!
 //! A text begins with the news, which says what happened and where, and also serves as the message's
 //! subject. The evidence follows after a semicolon.
@@ -6,7 +6,7 @@
 use super::change::is_between_outages;
 use super::site::{Cause, SiteText, join_causes};
 use super::site_episode::{Remainder, describe_extents, noun};
-use super::style::{describe_period, has_one_site, spaced_latency};
+use super::style::{describe_period, has_one_site, spaced_latency, spaced_length};
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
 use crate::manager::evaluate::site::{SiteCause, SiteOutage};
@@ -18,7 +18,7 @@ const INTERNET: &str = "Internet";
 const UNKNOWN_CAUSE: &str = "the cause is not known";
 
 impl SiteText<'_> {
-    pub fn alert_text(&self, zone: &Zone) -> String {
+    pub fn describe(&self, zone: &Zone) -> String {
         let change = self.change;
         let mut clauses = match change.subject {
             Subject::Line(_) => self.quality_clauses(),
@@ -63,12 +63,12 @@ impl SiteText<'_> {
     /// Returns a suffix with the length of the problem that has ended, as in ` after 2 min`.
     fn lasted(&self, preposition: &str) -> String {
         let length = self.change.lasted().filter(|length| !length.is_zero());
-        length.map_or_default(|it| format!(" {preposition} {}", self.names.length(it)))
+        length.map_or_default(|it| format!(" {preposition} {}", spaced_length(it)))
     }
 
     /// Returns the same suffix for the period that a recovery sums up.
     fn after_episode(&self) -> String {
-        self.summed_length().map_or_default(|it| format!(" after {}", self.names.length(it)))
+        self.summed_length().map_or_default(|it| format!(" after {}", spaced_length(it)))
     }
 
     /// Names a part of the site's path, as in `LAN at Home`.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::site::SiteText;
-use super::style::spaced_latency;
+use super::style::{spaced_latency, spaced_length};
 use crate::manager::evaluate::site::{DegradedPeriod, SiteOutage, Total, is_of_backup};
 use crate::model::alert::{Condition, Subject};
 use crate::model::symptom::{Extent, LossPlace, Symptom};
@@ -52,7 +52,7 @@ impl SiteText<'_> {
             let symptoms = Vec::from_iter(periods.iter().map(|it| (it.condition.place, it.span())));
             Total::of_symptoms(&symptoms, &working, &unmeasured)
         };
-        let format_total = |total: &Total| self.names.length(Duration::from_millis(total.ms()));
+        let format_total = |total: &Total| spaced_length(Duration::from_millis(total.ms()));
         let length_of = |period| format_total(&total_of(&[period]));
         let mut clauses = Vec::new();
         for (part, alike) in by_part {

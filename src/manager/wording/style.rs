@@ -1,35 +1,16 @@
-//! The differences between the log, whose wording is stable because people filter on it, and alerts.
+//! Formats the lengths, periods and other words that several kinds of text share.
 
 use std::time::Duration;
 
 use crate::base::time_zone::Zone;
-use crate::base::units::{format_incident_length, format_latency, format_spaced_length, millis};
-use crate::manager::board::{Board, Names};
+use crate::base::units::{format_latency, format_spaced_length, millis};
+use crate::manager::board::Board;
 use crate::model::alert::{Change, Condition};
 use crate::model::wording::Status;
 
-impl Names<'_> {
-    pub(super) fn is_log(self) -> bool {
-        self.titles.is_none()
-    }
-
-    /// Formats a length as `1m50s` for the log, and otherwise as `1 min 50 s`.
-    pub(super) fn length(self, length: Duration) -> String {
-        if self.is_log() {
-            format_incident_length(length)
-        } else {
-            format_spaced_length(millis(length))
-        }
-    }
-
-    /// Returns the word for a target's `condition`.
-    pub(super) fn word(self, condition: Condition) -> &'static str {
-        if condition == Condition::Flapping && !self.is_log() {
-            Status::Unstable.complement()
-        } else {
-            condition.as_str()
-        }
-    }
+/// Formats a length as in `1 min 50 s`.
+pub(super) fn spaced_length(length: Duration) -> String {
+    format_spaced_length(millis(length))
 }
 
 /// Returns whether the manager's own site is the only one, so that an alert need not name it.
@@ -37,11 +18,15 @@ pub(super) fn has_one_site(board: &Board) -> bool {
     board.agents.all().all(|agent| board.agents[agent].name.names_built_in())
 }
 
-/// Returns a message suffix that states how long the previous problem lasted, such as ` after 30s`,
-/// ` after 30s slow` or `, after 30s down`.
-pub(super) fn duration_suffix(change: &Change, names: Names<'_>) -> String {
+/// Returns a message suffix that states how long the previous problem lasted, such as ` after 30 s`,
+/// ` after 30 s slow` or `, after 30 s down`.
+pub(super) fn duration_suffix(change: &Change) -> String {
     let Change { was, is, .. } = change;
-    let lasted = names.length(change.counted());
+    let lasted = spaced_length(change.counted());
+    let word = match was.condition {
+        Condition::Flapping => Status::Unstable.complement(),
+        other => other.as_str(),
+    };
     match (was.condition, is.condition) {
         (Condition::Fine | Condition::Gone, _) => String::new(),
         // Wrong answers don't interrupt the time for which a target has been up.
@@ -56,9 +41,9 @@ pub(super) fn duration_suffix(change: &Change, names: Names<'_>) -> String {
             ", with no downtime counted".to_string()
         }
         _ if change.counted().is_zero() => String::new(),
-        (was, Condition::Slow) => format!(", after {lasted} {}", names.word(was)),
-        (was @ (Condition::Slow | Condition::Lossy | Condition::Flapping), _) => {
-            format!(" after {lasted} {}", names.word(was))
+        (_, Condition::Slow) => format!(", after {lasted} {word}"),
+        (Condition::Slow | Condition::Lossy | Condition::Flapping, _) => {
+            format!(" after {lasted} {word}")
         }
         _ => format!(" after {lasted}"),
     }

@@ -23,7 +23,6 @@ pub(super) fn describe_viewpoints(
             format!(" from {} ({count} of {total})", format_list(&agents, MAX_LISTED_NAMES))
         }
         2.. => format!(" from all {total} agents"),
-        _ if names.is_log() => format!(" from {}", agents.concat()),
         _ => describe_place(board, rows[0], &agents.concat()),
     }
 }

@@ -4,8 +4,7 @@ use super::viewpoints::describe_viewpoints;
 use crate::base::text::with_cause;
 use crate::manager::board::{Board, LiveRow, Names};
 use crate::manager::evaluate::layout::TargetNo;
-use crate::model::alert::Condition;
-use crate::model::wording::{BROKEN_SERVER, Reason};
+use crate::model::wording::{BROKEN_SERVER, Reason, Status};
 use crate::model::{Failure, Wall};
 
 /// Returns the warning about `target`, which the reader calls `name`, or `None` if it gives no wrong answers.
@@ -17,7 +16,7 @@ pub(super) fn describe_wrong_answers(
     now: Wall,
 ) -> Option<String> {
     let mut rows: Vec<&LiveRow> = board.rows.views_of(target).collect();
-    let word = names.word(Condition::Flapping);
+    let word = Status::Unstable.complement();
     let is_readable = |row: &LiveRow| names.audience.has_agent(&row.agent);
     let steadiness = &board.targets[target].steadiness;
     if steadiness.broken_server.is_some() && steadiness.notice.open_since.is_none() {

@@ -150,7 +150,7 @@ fn damage_one(
     let mut logs = work.agent.stderr.seen() + &work.manager.stderr.seen();
     work.start_agent();
     work.start_manager();
-    work.manager.stderr.line("agent alpha connected");
+    work.manager.stderr.connection_of("alpha");
     let reckoning = work.account.caught_up(&work.site, "manager");
     logs += &(work.agent.stderr.seen() + &work.manager.stderr.seen());
     let name = file.file_name().unwrap().to_string_lossy();

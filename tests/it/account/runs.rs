@@ -128,14 +128,14 @@ fn a_restored_manager_gets_records_that_a_standby_already_has() {
     let agents = [("alpha", link.addr)];
     work.account.fleet(&work.site, &agents, 1);
     let mut spare = standby(&work, link.addr);
-    spare.stderr.line("agent alpha connected");
+    spare.stderr.connection_of("alpha");
     work.holds();
     spare.kill();
     work.manager.kill();
     copy_dir(&work.site.path("manager"), &work.site.path("backup"));
     work.start_manager();
     // Fill a segment with records, which the agent now keeps only for the standby.
-    work.manager.stderr.line("agent alpha connected");
+    work.manager.stderr.connection_of("alpha");
     let spool = work.site.path("alpha/spool");
     let newest = segments(&spool).pop();
     work.account.fleet_with_fillers(&work.site, &agents, 1, 20);
@@ -151,7 +151,7 @@ fn a_restored_manager_gets_records_that_a_standby_already_has() {
     let slow = Link { rate: Some(20 * 1024), ..Link::default() };
     link.set(slow);
     work.start_manager();
-    work.manager.stderr.line("agent alpha connected");
+    work.manager.stderr.connection_of("alpha");
     let _spare = standby(&work, link.addr);
     let standby = work.account.caught_up(&work.site, "spare");
     assert!(standby.holds(), "{standby}");

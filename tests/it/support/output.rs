@@ -39,6 +39,13 @@ impl Output {
         self.line_where(&format!("a line with {what:?}"), |line| line.contains(what))
     }
 
+    /// Waits for the line that a manager logs when `agent` connects, whether or not it was missed.
+    #[track_caller]
+    pub fn connection_of(&mut self, agent: &str) {
+        let texts = [format!("agent {agent} connected"), format!("{agent} is back")];
+        self.line_where(&texts.join(" or "), |line| texts.iter().any(|text| line.contains(text)));
+    }
+
     /// Waits for the next whole line for which `fits` is true. Returns it without its newline.
     #[track_caller]
     pub fn line_where(&mut self, what: &str, fits: impl Fn(&str) -> bool) -> String {

@@ -62,7 +62,7 @@ fn current_states_pass_a_slow_link_before_backlog_and_configuration() {
     link.set(Link { rate: Some(10 * 1024), ..Link::default() });
     fleet(&site, link.addr, targets, "600s", odd);
     let mut manager = site.serve(&[]);
-    manager.stderr.line("agent alpha connected");
+    manager.stderr.connection_of("alpha");
     let began = Instant::now();
     until("`odd` to be up", || {
         let status = site.reading(&["status", "--json"]);

@@ -98,7 +98,7 @@ fn records_of_a_changed_spool_arrive_or_are_reported_missing() {
         agent = site.agent_of_room(ROOM, "alpha", &at.to_string()).0;
         manager = site.serve(&[]);
         // Only now does the manager know which records it has to fetch.
-        manager.stderr.line("agent alpha connected");
+        manager.stderr.connection_of("alpha");
         site.grows("alpha", 30);
         site.audited();
         assert!(agent.alive(), "{what}");

@@ -60,7 +60,7 @@ fn an_agent_that_dials_in_is_monitored_like_any_other() {
     attic.kill();
     let mut attic = start_dialling(&site, "attic", "attic.key", &link);
     attic.stderr.line("of manager main loaded: 2 targets");
-    manager.stderr.line("agent attic connected after");
+    manager.stderr.line("attic is back");
     site.grows("attic", 5);
     site.audited();
     until("a status in which nothing is pending or unknown", || {

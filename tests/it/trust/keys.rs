@@ -196,9 +196,9 @@ fn keys_rotate_without_gaps_and_the_old_key_stops_working() {
     site.rekey("master.key", &["old.key"]);
     let refused = attic.stderr.line("connection from");
     assert!(refused.contains("which is not known here"), "{refused}");
-    manager.stderr.line("agent cellar connected");
+    manager.stderr.line("cellar is back");
     site.rekey("master.key", &["new.key", "old.key"]);
-    manager.stderr.line("agent attic connected");
+    manager.stderr.line("attic is back");
     site.audited();
     for lines in site.stored().values() {
         assert!(!lines.iter().any(|line| line.contains(r#""event":"gap""#)));

@@ -63,7 +63,7 @@ fn memory_kib(pid: u32, what: &str) -> u64 {
 fn welcome_a_guest(site: &Site, manager: &mut Running, at: SocketAddr) {
     let at = at.to_string();
     let mut guest = site.agent_with("guest", &["--key-file", "guest.key", "--manager", &at]);
-    manager.stderr.line("agent guest connected");
+    manager.stderr.connection_of("guest");
     guest.kill();
     manager.stderr.line("no contact with agent guest");
 }

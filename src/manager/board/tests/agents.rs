@@ -44,13 +44,13 @@ fn only_changes_of_a_link_make_events() {
         events,
         [
             "no contact with agent attic: refused",
-            "agent attic connected after 20s",
+            "attic is back after 20 s",
             "no contact with agent attic: closed by the agent",
-            "agent attic connected after 2m49s",
+            "attic is back after 2 min 49 s",
             "agent attic cannot store results: disk full",
-            "agent attic works again after 2.0s",
+            "agent attic works again after 2 s",
             "agent attic cannot resolve the names of 12 targets: no name server responds",
-            "agent attic works again after 40s",
+            "agent attic works again after 40 s",
         ]
     );
 }
@@ -87,7 +87,7 @@ fn stale_addresses_cause_one_event() {
         [
             "agent attic cannot resolve the names of 1 target: no name server responds; \
              still probing the last known addresses of shop",
-            "agent attic works again after 20s",
+            "agent attic works again after 20 s",
         ]
     );
 }

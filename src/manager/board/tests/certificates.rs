@@ -132,7 +132,7 @@ fn a_tls_version_that_the_agent_lacks_is_no_outage() {
     play.rows(60, "a", "x x");
     assert_eq!(play.announced(), [""; 0]);
     play.rows(80, "a", "x");
-    assert_eq!(play.announced(), ["web down from a: connect: timed out"]);
+    assert_eq!(play.announced(), ["web down at a: connect: timed out"]);
 }
 
 #[test]

@@ -62,14 +62,17 @@ fn an_outage_known_only_from_a_backlog_is_noted_once() {
     let mut play = Play::new(&["a"], &["web"], MAJORITY);
     play.catches_up("a", 300, "+ x x x + +");
     assert_eq!(play.ended(301), ["web 10-40"]);
-    let text = "web was down from 1970-01-12 13:46:50 to 13:47:20 UTC (30s)";
+    let text = "web was down for 30 s, from 1970-01-12 13:46:50 to 13:47:20 UTC";
     assert_eq!(play.announced(), [text]);
     let days = BoardView { board: &play.board, now: at(40_000) }.log_line(&Change::outage(
         name("web"),
         at(10),
         at(40_000),
     ));
-    assert_eq!(days, "web was down from 1970-01-12 13:46:50 to 1970-01-13 00:53:20 UTC (11h6m30s)");
+    assert_eq!(
+        days,
+        "web was down for 11 h 6 min, from 1970-01-12 13:46:50 to 1970-01-13 00:53:20 UTC"
+    );
     assert_eq!(play.ended(400).len(), 1);
     // A restart or a new fleet file does not note it again.
     play.show(401);
@@ -81,12 +84,12 @@ fn an_outage_known_only_from_a_backlog_is_noted_once() {
 
 #[test]
 fn an_earlier_outage_does_not_end_one_that_was_saved_on_a_wrong_clock() {
-    let was_down = "web was down from 1970-01-12 13:47:40 to 13:48:10 UTC (30s)";
+    let was_down = "web was down for 30 s, from 1970-01-12 13:47:40 to 13:48:10 UTC";
     for (meanwhile, expected) in [
         ("", vec![]),
         ("x", vec![]),
-        ("++", vec!["web up from a after 30s"]),
-        ("++xxx", vec![was_down, "web down from a: connect: timed out"]),
+        ("++", vec!["web up at a after 30 s"]),
+        ("++xxx", vec![was_down, "web down at a: connect: timed out"]),
     ] {
         let mut play = Play::new(&["a"], &["web"], MAJORITY);
         play.rows(0, "a", "+ x x x + + x x x");
@@ -128,9 +131,9 @@ fn an_announced_outage_is_noted_as_soon_as_it_ends() {
 #[test]
 fn an_outage_that_follows_the_announced_one_is_an_event_of_its_own() {
     let down = "web down from a (1 of 2): connect: timed out";
-    let was_down = "web was down from 1970-01-12 13:46:50 to 13:47:20 UTC (30s)";
+    let was_down = "web was down for 30 s, from 1970-01-12 13:46:50 to 13:47:20 UTC";
     for (is_real, up) in [
-        (true, "web up from a (1 of 2) after 30s"),
+        (true, "web up from a (1 of 2) after 30 s"),
         // The outage that is over must not end again.
         (false, "web up from b (1 of 2), and has been all along"),
     ] {
@@ -330,5 +333,5 @@ fn a_past_outage_names_the_agents_that_kept_reaching_the_target() {
         play.catches_up(agent, 300, results);
     }
     assert_eq!(play.ended(301), ["web 10-40"]);
-    assert!(play.announced()[0].ends_with("(30s), but kept answering a"));
+    assert!(play.announced()[0].ends_with(" UTC, but kept answering a"));
 }

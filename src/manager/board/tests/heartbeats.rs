@@ -56,18 +56,18 @@ fn waiting_is_no_blind_spot_but_any_other_lack_of_state_is() {
 fn a_failed_uplink_does_not_excuse_a_heartbeat() {
     let mut play = play().anchored("a", &["gateway"]);
     play.rows(10, "a", "++ +x +x +x");
-    assert_eq!(play.announced(), ["agent a lost its uplink: gateway down"]);
+    assert_eq!(play.announced(), ["Internet at a is down; no answer from gateway"]);
     play.failing(50, "a", "backup", Some("the job reported a failure"));
-    assert_eq!(play.announced(), ["backup down from a: the job reported a failure"]);
+    assert_eq!(play.announced(), ["backup down at a: the job reported a failure"]);
     play.rows(60, "a", "+x");
-    assert_eq!(play.announced(), ["backup up from a after 10s"]);
+    assert_eq!(play.announced(), ["backup up at a after 10 s"]);
 }
 
 #[test]
 fn a_failed_dependency_excuses_a_heartbeat() {
     let mut play = play().depends("backup", &["gateway"]);
     play.rows(10, "a", "++ +x +x +x xx");
-    assert_eq!(play.announced(), ["gateway down from a: connect: timed out"]);
+    assert_eq!(play.announced(), ["gateway down at a: connect: timed out"]);
     assert_eq!(play.verdict(51, "backup"), State::Unreachable);
 }
 

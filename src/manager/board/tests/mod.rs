@@ -336,7 +336,7 @@ fn an_outage_ends_as_soon_as_most_agents_see_the_target_up() {
     play.rows(50, "a", "+");
     assert_eq!(play.announced(), [""; 0]);
     play.rows(60, "a", "+");
-    assert_eq!(play.announced(), ["web up from a, c (2 of 3) after 30s"]);
+    assert_eq!(play.announced(), ["web up from a, c (2 of 3) after 30 s"]);
     // The third agent's answers make no event.
     play.rows(70, "b", "+ +");
     assert_eq!(play.announced(), [""; 0]);
@@ -389,7 +389,8 @@ fn a_down_event_waits_for_agents_that_have_not_reported_yet() {
 
 #[test]
 fn an_outage_ends_only_when_the_absent_majority_returns_with_an_answer() {
-    for (letter, expected) in [("+", vec!["web up from a, b (2 of 3) after 1m10s"]), ("x", vec![])]
+    for (letter, expected) in
+        [("+", vec!["web up from a, b (2 of 3) after 1 min 10 s"]), ("x", vec![])]
     {
         let mut play = Play::new(&["a", "b", "c"], &["web"], MAJORITY);
         for agent in ["b", "c", "a"] {
@@ -418,7 +419,7 @@ fn failures_seen_while_the_uplink_is_down_do_not_count() {
     play.rows(40, "b", "++");
     let events = play.announced();
     // The anchor is a target, too. Its failures do not count either, as only this agent sees them.
-    assert_eq!(events, ["agent a lost its uplink: gateway down"]);
+    assert_eq!(events, ["Internet at a is down; no answer from gateway"]);
     assert_eq!(play.row(41, "a", "db").state, State::Unknown);
     assert_eq!(play.verdict(41, "db"), State::Up);
     let agents = play.board.snapshot(at(41)).agents;
@@ -434,10 +435,7 @@ fn failures_seen_while_the_uplink_is_down_do_not_count() {
         play.rows(second, "a", "x+");
         play.rows(second, "b", "+.");
     }
-    let back = [
-        "the line of a was down for 1m; agent a has its uplink again",
-        "db up from b (1 of 2) after 30s",
-    ];
+    let back = ["Internet at a was down for 1 min", "db up from b (1 of 2) after 30 s"];
     assert_eq!(play.announced(), back);
     assert!(play.row(191, "a", "db").is_excused);
     play.rows(200, "a", "x+");
@@ -452,19 +450,16 @@ fn an_uplink_is_down_only_when_all_its_anchors_are_down() {
     play.rows(10, "a", "+++ xx+ xx+ xx+");
     assert_eq!(
         play.announced(),
-        ["db down from a: connect: timed out", "dns down from a: connect: timed out"]
+        ["db down at a: connect: timed out", "dns down at a: connect: timed out"]
     );
     play.rows(50, "a", "xxx xxx xxx");
-    assert_eq!(play.announced(), ["agent a lost its uplink: gateway, dns down"]);
+    assert_eq!(play.announced(), ["Internet at a is down; no answer from gateway, dns"]);
     // The uplink stays down while there are no results.
     play.settle(900);
     assert_eq!(play.announced(), [""; 0]);
     play.rows(900, "a", "xx+ xx+");
     let events = play.announced();
-    assert_eq!(
-        events,
-        ["the line of a was down for 30s; agent a has its uplink again after 14m20s"]
-    );
+    assert_eq!(events, ["Internet at a was down for 30 s; the site is back after 14 min 20 s"]);
 }
 
 #[test]
@@ -521,28 +516,28 @@ fn a_target_that_depends_on_a_down_target_is_unreachable() {
     // db, router.
     let mut play = Play::new(&["a"], &["db", "router"], MAJORITY).depends("db", &["router"]);
     play.rows(10, "a", "++ xx xx xx");
-    assert_eq!(play.announced(), ["router down from a: connect: timed out"]);
+    assert_eq!(play.announced(), ["router down at a: connect: timed out"]);
     assert_eq!(play.verdict(41, "db"), State::Unreachable);
     assert_eq!(play.row(41, "a", "db").state, State::Unreachable);
     let statuses = play.board.snapshot(at(41)).statuses;
     assert_eq!(statuses.iter().filter(|status| status.state == State::Down).count(), 1);
     // Both come back.
     play.rows(50, "a", "x+ ++ ++");
-    assert_eq!(play.announced(), ["router up from a after 30s"]);
+    assert_eq!(play.announced(), ["router up at a after 30 s"]);
     assert_eq!(play.verdict(71, "db"), State::Up);
     // The parent is up again from 110 on. A target must fail for two minutes more to be down.
     play.rows(80, "a", "xx xx xx");
     play.rows(110, "a", "x+ ".repeat(12).trim_end());
     let events = play.announced();
-    assert_eq!(events, ["router down from a: connect: timed out", "router up from a after 30s"]);
+    assert_eq!(events, ["router down at a: connect: timed out", "router up at a after 30 s"]);
     play.rows(230, "a", "x+");
-    assert_eq!(play.announced(), ["db down from a: connect: timed out"]);
+    assert_eq!(play.announced(), ["db down at a: connect: timed out"]);
     assert_eq!(play.row(231, "a", "db").since, Some(at(110)));
     // After both were up, the next outage takes three failures, as always.
     play.rows(250, "a", "++ ++ x+ xx xx xx x+ x+ ++ ++ ++");
     play.announced();
     play.rows(360, "a", "x+ x+ x+");
-    assert_eq!(play.announced(), ["db down from a: connect: timed out"]);
+    assert_eq!(play.announced(), ["db down at a: connect: timed out"]);
 }
 
 #[test]
@@ -552,7 +547,7 @@ fn only_the_first_down_target_of_a_chain_is_announced() {
         .depends("a.db", &["b.switch"])
         .depends("b.switch", &["c.router"]);
     play.rows(10, "a", "+++ xxx xxx xxx xxx");
-    assert_eq!(play.announced(), ["c.router down from a: connect: timed out"]);
+    assert_eq!(play.announced(), ["c.router down at a: connect: timed out"]);
     for target in ["a.db", "b.switch"] {
         assert_eq!(play.verdict(51, target), State::Unreachable);
     }
@@ -562,8 +557,8 @@ fn only_the_first_down_target_of_a_chain_is_announced() {
 fn a_down_event_waits_while_a_parent_may_be_down_too() {
     // The child fails from 20 on. The parent is probed at 25, 35 and 45.
     for (parent, expected) in [
-        ("x x x", vec!["router down from a: connect: timed out"]),
-        ("+ + +", vec!["db down from a: connect: timed out"]),
+        ("x x x", vec!["router down at a: connect: timed out"]),
+        ("+ + +", vec!["db down at a: connect: timed out"]),
         ("x + +", vec![]),
     ] {
         let mut play = Play::new(&["a"], &["db", "router"], MAJORITY).depends("db", &["router"]);
@@ -585,7 +580,7 @@ fn a_parent_counts_even_if_only_other_agents_probe_it() {
         play.one(second, "a", "db", second == 10);
         play.one(second + 1, "b", "router", second == 10);
     }
-    assert_eq!(play.announced(), ["router down from b: connect: timed out"]);
+    assert_eq!(play.announced(), ["router down at b: connect: timed out"]);
     assert_eq!(play.verdict(42, "db"), State::Unreachable);
 }
 
@@ -597,7 +592,7 @@ fn events_of_muted_targets_name_the_reason() {
         play.muted = Some(muted);
         play.rows(20, "a", "x x x + +");
         let events = play.announced();
-        assert_eq!(events[0], format!("web down from a: connect: timed out ({word})"));
+        assert_eq!(events[0], format!("web down at a: connect: timed out ({word})"));
         assert_eq!(play.row(61, "a", "web").overall.muted, Some(muted));
     }
 }

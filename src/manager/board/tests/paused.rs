@@ -194,7 +194,7 @@ fn alerts_use_titles_but_only_within_their_audience() {
     assert_eq!(message.subject(), "Kasse <Süd> down");
     assert_eq!(message.text(), "Kasse <Süd> down at a: connect: timed out; since 13:47 UTC");
     assert!(message.json().contains(r#""target":"db""#));
-    assert_eq!(play.announced(), ["db down from a: connect: timed out"]);
+    assert_eq!(play.announced(), ["db down at a: connect: timed out"]);
 
     let rule = receiver.rule.clone();
     receiver.set_rule(&rule, play.fleet.select(&["gateway".parse().unwrap()]));
@@ -268,11 +268,9 @@ fn a_partial_outage_that_outlasts_a_pause_is_a_new_one() {
 
 #[test]
 fn an_outage_continues_across_a_pause_unless_the_target_was_up_afterwards() {
-    for (first, is_restarted, told, logged) in [
-        ("x+", false, "1 min 5 s", "1m5s"),
-        ("x+", true, "1 min 5 s", "1m5s"),
-        ("++", false, "30 s", "30s"),
-    ] {
+    for (first, is_restarted, told) in
+        [("x+", false, "1 min 5 s"), ("x+", true, "1 min 5 s"), ("++", false, "30 s")]
+    {
         let mut play = play();
         let mut receiver = receiver(Selection::default());
         play.rows(10, "a", "++ x+ x+ x+");
@@ -291,7 +289,7 @@ fn an_outage_continues_across_a_pause_unless_the_target_was_up_afterwards() {
         let expected = format!("db up at a after {told}");
         let text = play.message(&mut receiver, 351).unwrap().text();
         assert!(text.starts_with(&format!("{expected};")), "{text}");
-        assert_eq!(play.announced().last(), Some(&format!("db up from a after {logged}")));
+        assert_eq!(play.announced().last(), Some(&expected));
         let listed = play.board.ended(&name("db")).into_iter().map(|it| [it.from, it.until]);
         let spans = if first == "x+" { &[[20, 340]][..] } else { &[[20, 45], [310, 340]] };
         assert_eq!(Vec::from_iter(listed), Vec::from_iter(spans.iter().map(|span| span.map(at))));

@@ -59,7 +59,7 @@ fn a_target_that_a_place_cannot_reach_for_ten_minutes_is_partly_up() {
     assert_eq!(again.announced(), [""; 0]);
 
     minutes(&mut play, 65..70, "+++");
-    assert_eq!(play.announced(), ["web up from all 3 agents after 1h1m"]);
+    assert_eq!(play.announced(), ["web up from all 3 agents after 1 h 1 min"]);
     assert_eq!(play.board.snapshot(now).rows[0].overall.partial_outage_since, None);
 }
 

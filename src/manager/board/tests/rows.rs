@@ -79,17 +79,17 @@ fn a_slow_event_says_how_long_the_answer_took() {
     assert_eq!(
         play.announced(),
         [
-            "web slow from a: 312ms, over 200ms",
-            "web up from a after 30s slow",
-            "web down from a: refused",
-            "web slow from a: 312ms, over 200ms, after 30s down",
+            "web slow at a: 312ms, over 200ms",
+            "web up at a after 30 s slow",
+            "web down at a: refused",
+            "web slow at a: 312ms, over 200ms, after 30 s down",
         ]
     );
 }
 
 #[test]
 fn a_target_that_wavers_around_its_limit_is_one_problem_and_can_still_go_down() {
-    for (end, last) in [("+".repeat(31), "web up from a"), ("xxx".to_string(), "web down from a")] {
+    for (end, last) in [("+".repeat(31), "web up at a"), ("xxx".to_string(), "web down at a")] {
         let mut play = web();
         play.play(10, &format!("+{}{end}", "~~~+++".repeat(6)));
         let messages = play.announced();
@@ -105,8 +105,8 @@ fn packet_loss_makes_a_tcp_target_lossy_if_the_fleet_file_says_so() {
         (
             Some(10),
             vec![
-                "web lossy from a: 21% packet loss (14 of the last 66 connections)",
-                "web up from a after 19m40s lossy",
+                "web lossy at a: 21% packet loss (14 of the last 66 connections)",
+                "web up at a after 19 min 40 s lossy",
             ],
         ),
     ] {
@@ -125,18 +125,19 @@ fn packet_loss_makes_a_tcp_target_lossy_if_the_fleet_file_says_so() {
 #[test]
 fn the_log_has_every_outage_of_a_flapping_target_and_its_warning() {
     let mut play = web();
-    let outage = ["web down from a: refused", "web up from a after 30s"];
+    let outage = ["web down at a: refused", "web up at a after 30 s"];
     play.play(10, "+++");
     play.play(40, &"xxx+++".repeat(3));
     assert_eq!(play.announced(), outage.repeat(3));
     assert!(play.row(210, "a", "web").flapping);
     play.play(220, "xxx+++");
-    let warning = "web flapping from a: its outages are not reported one by one";
+    let warning =
+        "web unstable at a: it keeps dropping out; further short outages are not reported";
     assert_eq!(play.announced(), [outage[0], outage[1], warning]);
     play.play(280, "xxx+++");
     assert_eq!(play.announced(), outage);
     play.play(340, &"+".repeat(360));
-    assert_eq!(play.announced(), ["web up from a after 1m30s flapping"]);
+    assert_eq!(play.announced(), ["web up at a after 1 min 30 s unstable"]);
 }
 
 #[test]
@@ -146,7 +147,7 @@ fn after_an_outage_that_lasts_a_flapping_target_is_soon_up() {
     play.play(190, &format!("+++{}", "x".repeat(60)));
     play.announced();
     play.play(820, "++");
-    assert_eq!(play.announced(), ["web up from a after 10m"]);
+    assert_eq!(play.announced(), ["web up at a after 10 min"]);
 }
 
 #[test]
@@ -154,7 +155,7 @@ fn a_row_shows_the_latest_state_while_older_records_arrive() {
     let mut play = web();
     play.play(10, "+");
     play.now(40, false, 500, 300, 505);
-    assert_eq!(play.announced(), ["web down from a: refused"]);
+    assert_eq!(play.announced(), ["web down at a: refused"]);
     assert_eq!(play.state(505), (State::Down, Some(at(300))));
     // The backlog changes nothing until all of it has come.
     for (seq, second, ok) in [(2, 290, true), (3, 300, true), (39, 490, true)] {
@@ -262,7 +263,7 @@ fn a_fleet_change_keeps_all_states_and_repeats_no_event() {
     assert_eq!(play.verdict(46, "web"), State::Up);
     play.one(50, "a", "db", true);
     play.one(60, "a", "db", true);
-    assert_eq!(play.announced(), ["db up from a after 30s"]);
+    assert_eq!(play.announced(), ["db up at a after 30 s"]);
 }
 
 #[test]

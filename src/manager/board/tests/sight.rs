@@ -256,7 +256,7 @@ fn excluded_maintenance_shortens_an_outage_in_its_event() {
         play.board.record(&name("a"), E, &record, |at| at, at(second));
         play.board.settle(at(second), &Silences::default().muted(&play.fleet, at(second)));
     }
-    assert_eq!(play.announced().last().unwrap(), "web up from a after 40s");
+    assert_eq!(play.announced().last().unwrap(), "web up at a after 40 s");
 }
 
 #[test]

@@ -96,7 +96,13 @@ impl Play {
             .after(0)
             .into_iter()
             .map(|event| event.text.clone());
-        events.filter(|text| text.contains("agent a ")).collect()
+        events
+            .filter(|text| {
+                ["agent a ", "a is back", " at a is ", " at a was "]
+                    .iter()
+                    .any(|words| text.contains(words))
+            })
+            .collect()
     }
 }
 
@@ -130,9 +136,7 @@ fn a_return_is_announced_with_its_cause_and_its_real_length() {
     play.deliver(E, 285, answer(285), 291);
     assert_eq!(
         play.about_agent(),
-        [
-            "the line of a was down for 2m58s (the router answered, the provider did not); agent a is back"
-        ]
+        ["Internet at a was down for 2 min 58 s; the router answered, the provider did not"]
     );
     assert_eq!(play.board.take_unexplained_absence(&name("a")), None);
 }
@@ -140,8 +144,8 @@ fn a_return_is_announced_with_its_cause_and_its_real_length() {
 #[test]
 fn a_restart_is_attributed_to_the_host_or_the_agent() {
     for (boot, cause) in [
-        ("two", "the agent's host at a was off or rebooting"),
-        ("one", "the agent at a was stopped"),
+        ("two", ": power cut or reboot; the agent's host was off or rebooting"),
+        ("one", "; the agent was stopped"),
     ] {
         let mut play = lost_branch(&["a"], "10.0.0.7");
         play.regain("a", Epoch(2), 3, None);
@@ -153,7 +157,7 @@ fn a_restart_is_attributed_to_the_host_or_the_agent() {
             290,
         );
         play.deliver(Epoch(2), 289, answer(289), 290);
-        assert_eq!(play.about_agent(), [format!("{cause} for 3m8s; agent a is back")]);
+        assert_eq!(play.about_agent(), [format!("a is back after 3 min 8 s{cause} for 3 min 8 s")]);
     }
 }
 
@@ -172,10 +176,7 @@ fn a_replaced_machine_is_neither_a_reboot_nor_a_restart() {
             290,
         );
         play.deliver(Epoch(2), 289, answer(289), 290);
-        assert_eq!(
-            play.about_agent(),
-            ["a was down for 3m8s, for an unknown reason; agent a is back"]
-        );
+        assert_eq!(play.about_agent(), ["a is back after 3 min 8 s; the cause is not known"]);
     }
 }
 
@@ -184,7 +185,7 @@ fn a_slow_backlog_delays_the_return_only_briefly() {
     let mut play = lost_branch(&["a"], "10.0.0.7");
     play.regain("a", E, 3, Some(PathState::default()));
     play.deliver(E, 110, answer(110), 305);
-    assert_eq!(play.about_agent(), ["agent a connected after 3m10s"]);
+    assert_eq!(play.about_agent(), ["a is back after 3 min 10 s"]);
     play.deliver(E, 130, path_record(line_down(102, PathEvidence::Provider)), 400);
     play.deliver(E, 280, path_record(PathState::default()), 400);
     assert!(play.about_agent()[0].starts_with("agent a has caught up: its line was down"));
@@ -210,9 +211,9 @@ fn an_absence_without_a_recorded_cause_counts_only_if_the_site_is_the_sole_suspe
         let expected = is_outage.then_some(Span { from: at(100), until: at(290) });
         assert_eq!(play.board.take_unexplained_absence(&name("a")), expected, "{what}");
         let text = if is_outage {
-            "a was down for 3m10s, for an unknown reason; agent a is back"
+            "a is back after 3 min 10 s; the cause is not known"
         } else {
-            "agent a connected after 3m10s"
+            "a is back after 3 min 10 s"
         };
         assert_eq!(play.about_agent(), [text], "{what}");
     }
@@ -223,17 +224,14 @@ fn an_agent_that_neither_delivered_nor_probed_was_down() {
     let mut play = lost_branch(&["a"], "10.0.0.7");
     play.regain("a", E, 1, Some(PathState::default()));
     play.deliver(E, 289, answer(289), 290);
-    assert_eq!(
-        play.about_agent(),
-        ["a was down for 3m10s, for an unknown reason; agent a is back"]
-    );
+    assert_eq!(play.about_agent(), ["a is back after 3 min 10 s; the cause is not known"]);
 }
 
 #[test]
 fn an_absence_is_evaluated_only_when_the_records_have_reached_the_latest_results() {
     for (what, first_probe, expected) in [
-        ("it kept probing", 110, "agent a connected after 3m10s"),
-        ("it slept", 280, "a was down for 3m10s, for an unknown reason; agent a is back"),
+        ("it kept probing", 110, "a is back after 3 min 10 s"),
+        ("it slept", 280, "a is back after 3 min 10 s; the cause is not known"),
     ] {
         let mut play = lost_branch(&["a"], "10.0.0.7");
         let backlog: Vec<u64> = (first_probe..290).step_by(10).collect();
@@ -266,12 +264,12 @@ fn a_connected_agent_names_the_part_of_its_network_that_is_down() {
     play.change_link("a", 25, |link| (link.offline, link.path) = (Some(at(20)), Some(down)));
     play.deliver(E, 25, path_record(down), 25);
     play.change_link("a", 60, |link| (link.offline, link.path) = (Some(Wall(0)), None));
-    let evidence = "(the router answered, the provider did not)";
+    let evidence = "the router answered, the provider did not";
     assert_eq!(
         play.about_agent(),
         [
-            format!("agent a lost its network: its line is down {evidence}; no answer from web"),
-            format!("the line of a was down for 40s {evidence}; agent a has its network again"),
+            format!("Internet at a is down; {evidence}; no answer from web"),
+            format!("Internet at a was down for 40 s; {evidence}"),
         ]
     );
 }
@@ -407,7 +405,7 @@ fn a_dead_family_is_named_and_excuses_only_its_own_addresses() {
     let rows = "++ ++ ++ ++ ++ ++ ++ ++ ++ ++ ++";
     let mut play = doubting_agent("10.2.0.2", rows, false, Family::V4);
     let events = play.about_agent();
-    assert!(events.last().unwrap().contains("its IPv4 is down"), "{events:?}");
+    assert!(events.last().unwrap().contains("IPv4 at a is down"), "{events:?}");
 
     let mut play = doubting_agent("10.2.0.2", rows, false, Family::V6);
     play.board.restore_verdicts(&name("a"), &[Verdict::new(at(40), true)]);
@@ -437,7 +435,7 @@ fn only_the_agents_of_a_parent_are_awaited_and_only_while_an_outage_waits() {
     }
     play.one(23, "b", "router", true);
     play.one(30, "a", "db", false);
-    assert_eq!(play.announced(), ["db down from a: connect: timed out"]);
+    assert_eq!(play.announced(), ["db down at a: connect: timed out"]);
     assert!(play.board.awaited_agents().is_empty());
 }
 
@@ -800,8 +798,8 @@ fn a_job_that_misses_its_turn_just_after_a_power_cut_is_announced_at_once() {
         }
     }
     let mut events = play.announced();
-    events.retain(|event| event.contains(" down from "));
-    assert_eq!(events, ["backup down from a: timed out"]);
+    events.retain(|event| event.contains(" down at "));
+    assert_eq!(events, ["backup down at a: timed out"]);
 }
 
 #[test]

@@ -113,7 +113,7 @@ fn the_warning_about_hanging_requests_does_not_claim_that_they_were_answered() {
     let mut play = healthy();
     answers(&mut play, &"h+".repeat(5));
     let warning =
-        "web flapping from a: 5 of the last 25 probes got a wrong answer or none: timed out";
+        "web unstable at a: 5 of the last 25 probes got a wrong answer or none: timed out";
     assert_eq!(play.announced(), [warning]);
 }
 
@@ -196,7 +196,7 @@ fn at_five_minutes_a_confirmed_streak_of_wrong_answers_is_a_loss() {
 fn the_warning_has_the_share_and_the_error_and_ends_after_a_good_hour() {
     let mut play = healthy();
     answers(&mut play, &"w+".repeat(45));
-    let warning = "web flapping from a: 5 of the last 25 probes got a wrong answer: 500 Oops";
+    let warning = "web unstable at a: 5 of the last 25 probes got a wrong answer: 500 Oops";
     assert_eq!(play.announced(), [warning]);
     let row = play.row(1_200, "a", "web");
     assert!(row.overall.is_unstable() && !row.overall.flapping);
@@ -222,7 +222,7 @@ fn the_warning_names_every_agent_that_has_lately_got_a_wrong_answer() {
         }
     }
     let warning = play.announced().pop().unwrap();
-    assert!(warning.starts_with("web flapping from a, b (2 of 3): 5 of the last 11"), "{warning}");
+    assert!(warning.starts_with("web unstable from a, b (2 of 3): 5 of the last 11"), "{warning}");
 }
 
 #[test]

@@ -34,7 +34,7 @@ fn a_restart_reports_nothing_behind_a_target_that_is_still_down() {
         .depends("db", &["router"])
         .depends("nas", &["router"]);
     play.rows(10, "a", "+++ xxx xxx xxx");
-    assert_eq!(play.announced(), ["router down from a: connect: timed out"]);
+    assert_eq!(play.announced(), ["router down at a: connect: timed out"]);
     play.restart_and_connect(60);
     for second in [61, 63, 66] {
         play.rows(second, "a", "xx.");
@@ -46,7 +46,7 @@ fn a_restart_reports_nothing_behind_a_target_that_is_still_down() {
     assert_eq!(play.verdict(78, "db"), State::Unreachable);
     play.rows(80, "a", "+++ +++");
     // Without a history, most of the minute counts as not measured.
-    assert_eq!(play.announced(), ["router up from a after 23s"]);
+    assert_eq!(play.announced(), ["router up at a after 23 s"]);
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn a_restart_reports_nothing_while_an_anchor_is_still_down() {
     // db, gateway.
     let mut play = Play::new(&["a"], &["db", "gateway"], MAJORITY).anchored("a", &["gateway"]);
     play.rows(10, "a", "++ xx xx xx");
-    assert_eq!(play.announced(), ["agent a lost its uplink: gateway down"]);
+    assert_eq!(play.announced(), ["Internet at a is down; no answer from gateway"]);
     play.restart_and_connect(60);
     for second in [61, 63, 66] {
         play.rows(second, "a", "x.");
@@ -70,17 +70,17 @@ fn what_fails_while_an_agent_has_no_network_is_no_outage() {
         (
             "one target is down afterwards",
             "++++ oooo oooo oooo x+++ x+++ x+++",
-            &["db down from a: connect: timed out"],
+            &["db down at a: connect: timed out"],
         ),
         (
             "one was down before",
             "++++ x+++ x+++ x+++ oooo oooo oooo ++++ ++++",
-            &["db down from a: connect: timed out", "db up from a after 30s"],
+            &["db down at a: connect: timed out", "db up at a after 30 s"],
         ),
         (
             "a site",
             "++++ xx++ xx++ xx++",
-            &["db down from a: connect: timed out", "mail down from a: connect: timed out"],
+            &["db down at a: connect: timed out", "mail down at a: connect: timed out"],
         ),
     ] {
         let mut play = Play::new(&["a"], &["db", "mail", "nas", "web"], MAJORITY).spread();
@@ -100,20 +100,20 @@ fn what_an_earlier_agent_sees_fail_at_once_is_no_outage() {
         (
             "a target is down afterwards",
             "++++ ???? ???? ???? ?+++ ?+++ ?+++ ?+++",
-            &["db down from a: connect: timed out"],
+            &["db down at a: connect: timed out"],
         ),
         (
             "half of a site",
             "++++ ??++ ??++ ??++",
-            &["db down from a: connect: timed out", "mail down from a: connect: timed out"],
+            &["db down at a: connect: timed out", "mail down at a: connect: timed out"],
         ),
         (
             "three of four",
             "++++ ???+ ???+ ???+ ???+",
             &[
-                "db down from a: connect: timed out",
-                "mail down from a: connect: timed out",
-                "nas down from a: connect: timed out",
+                "db down at a: connect: timed out",
+                "mail down at a: connect: timed out",
+                "nas down at a: connect: timed out",
             ],
         ),
     ] {
@@ -130,12 +130,12 @@ fn with_anchors_only_these_tell_of_the_uplink() {
         (
             "+++ o+o o+o o+o",
             &[
-                "db down from a: no network: connect: timed out",
-                "web down from a: no network: connect: timed out",
+                "db down at a: no network: connect: timed out",
+                "web down at a: no network: connect: timed out",
             ][..],
         ),
-        ("+++ xxx xxx xxx", &["agent a lost its uplink: gateway down"]),
-        ("+++ ??? ??? ???", &["agent a lost its uplink: gateway down"]),
+        ("+++ xxx xxx xxx", &["Internet at a is down; no answer from gateway"]),
+        ("+++ ??? ??? ???", &["Internet at a is down; no answer from gateway"]),
     ] {
         let play = Play::new(&["a"], &["db", "gateway", "web"], MAJORITY).spread();
         let mut play = play.anchored("a", &["gateway"]);
@@ -154,10 +154,10 @@ fn an_agent_says_since_when_it_has_no_network() {
         play.settle(second);
         play.announced()
     };
-    assert_eq!(says(20, Some(at(12))), ["agent a lost its network: no answer from db, nas"]);
+    assert_eq!(says(20, Some(at(12))), ["Internet at a is down; no answer from db, nas"]);
     // It was restarted.
     assert_eq!(says(30, None), [""; 0]);
-    assert_eq!(says(42, Some(Wall(0))), ["agent a has its network again after 30s"]);
+    assert_eq!(says(42, Some(Wall(0))), ["a is back after 30 s"]);
 }
 
 #[test]

@@ -65,6 +65,6 @@ fn cuts_without_a_power_cut_count_before_their_records_have_all_arrived() {
         "alerts":[{"name":"phone","run":["a"]}]}"#;
     let transcript =
         Estate::play(fleet, "cabin cut 100-160+220-280, cabin trickle 100-300").transcript;
-    let (_, afterwards) = transcript.split_once("cabin is flapping").expect(&transcript);
+    let (_, afterwards) = transcript.split_once("cabin is unstable").expect(&transcript);
     assert!(afterwards.contains("agent cabin has caught up"), "{transcript}");
 }
