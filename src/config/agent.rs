@@ -16,7 +16,7 @@ use crate::base::time_zone::Zone;
 use crate::base::units::{AddressFilter, format_duration};
 use crate::model::heartbeat::{GRACE, SecretHash};
 use crate::model::script::CertRule;
-use crate::model::{CheckKind, RESULTS_MAX, Recheck, SettingsInterner, Target};
+use crate::model::{RESULTS_MAX, Recheck, SettingsInterner, Target};
 
 const REQUIRED_KEYS: &[&str] = &["name", "address", "interval_ms", "timeout_ms", "retries"];
 
@@ -98,21 +98,6 @@ pub fn agent_config_json(targets: &[Target]) -> String {
     }
     out.push_str("]}");
     out
-}
-
-/// Like [`agent_config_json`], without the keys that agents up to 0.12.0 reject. Their checks keep the
-/// defaults of that release, in which `dns://HOST:PORT` only connects.
-pub fn old_agent_config_json(targets: &[Target]) -> String {
-    let mut targets = targets.to_vec();
-    for target in targets.iter_mut().filter(|target| target.has_client_defaults) {
-        let settings = Arc::make_mut(&mut target.settings);
-        settings.has_client_defaults = false;
-        settings.redirect_cert = None;
-    }
-    for target in targets.iter_mut().filter(|target| target.kind.is_unnamed_query()) {
-        Arc::make_mut(&mut target.settings).kind = CheckKind::Tcp;
-    }
-    agent_config_json(&targets)
 }
 
 /// Parses and validates the output of [`agent_config_json`].

@@ -26,7 +26,7 @@ pub mod script;
 pub mod synonyms;
 pub mod unknown_keys;
 
-pub use agent::{agent_config_json, old_agent_config_json, parse_agent_config};
+pub use agent::{agent_config_json, parse_agent_config};
 pub use parse_context::{Problem, Problems, locate_problems, quoted, unknown_name_message};
 pub use probe_modules::{
     MODULE_DEFAULT, MODULE_TIMEOUT_MAX, MODULES_BYTES_MAX, ProbeModule, parse_modules,

@@ -301,16 +301,6 @@ fn an_agents_configuration_is_written_and_read_back() {
 }
 
 #[test]
-fn an_old_agent_connects_to_a_name_server_that_has_no_name_to_look_up() {
-    let targets =
-        fleet(r#"["a dns://h:53", "b dns://h/x"]"#).targets_for(&"local".parse().unwrap());
-    let new = agent_config_json(&targets);
-    assert_eq!(parse_agent_config(new.as_bytes(), &AddressFilter::default()).unwrap(), targets);
-    assert!(new.contains("dns://h:53"), "{new}");
-    assert_eq!(old_agent_config_json(&targets), new.replace("dns://h:53", "h:53"));
-}
-
-#[test]
 fn an_agent_rejects_an_invalid_configuration() {
     let good = r#"{"name":"a","address":"h:1","interval_ms":1000,"timeout_ms":500,"retries":0}"#;
     let with = |from: &str, to: &str| format!(r#"{{"targets":[{}]}}"#, good.replacen(from, to, 1));

@@ -110,7 +110,7 @@ impl Fleet {
         let default = Recheck::default_after(rules.interval);
         let after = match self.settings_of(target).retry_interval {
             // The agent recognises a chosen value by its difference from the default. A key for that
-            // would make agents up to 0.12.0 reject their configuration.
+            // would make agents of 0.13.0 reject their configuration.
             Some(chosen) if chosen == default && chosen > RECOVERY_INTERVAL => {
                 chosen + Duration::from_millis(1)
             }

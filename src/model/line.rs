@@ -41,13 +41,10 @@ pub struct LineSettings {
     pub threshold: LossThreshold,
     /// The address at which the manager sees the agent, or `None` if that is not a public one.
     pub public: Option<IpAddr>,
-    /// Always set by a manager. Until they receive it in a session, agents up to 0.12.0 decide a
-    /// [doubt](super::Doubt) by themselves.
-    pub settles_doubts: bool,
     pub symptoms: SymptomSettings,
 }
 
-object_fields!(LineSettings: threshold or LossThreshold::default(), public, settles_doubts or false,
+object_fields!(LineSettings: threshold or LossThreshold::default(), public,
     symptoms or SymptomSettings::default());
 
 /// The distribution of round-trip times to the nearest host beyond the line, in microseconds.
@@ -210,8 +207,6 @@ pub struct LineStatus {
     pub threshold: LossThreshold,
     /// Whether the host's `ping` is missing or doesn't report routers.
     pub cannot_trace: bool,
-    /// See [`LineSettings::settles_doubts`]. Only agents up to 0.12.0 report it.
-    pub settles_doubts: Option<bool>,
     /// The IP family that has failed while the other works, even if no target fails because of it.
     pub dead_family: Option<Family>,
     /// See [`LineSettings::symptoms`]. A refused agent may not report it.
@@ -221,7 +216,7 @@ pub struct LineStatus {
 }
 
 object_fields!(LineStatus: quality, addresses or LineAddresses::default(),
-    threshold or LossThreshold::default(), cannot_trace or false, settles_doubts, dead_family, symptoms,
+    threshold or LossThreshold::default(), cannot_trace or false, dead_family, symptoms,
     resolves_nothing or false);
 
 impl LineStatus {
@@ -229,7 +224,6 @@ impl LineStatus {
     pub fn has_applied(&self, settings: LineSettings) -> bool {
         self.threshold == settings.threshold
             && self.addresses.public == settings.public
-            && self.settles_doubts != Some(false)
             && self.symptoms == Some(settings.symptoms)
     }
 }

@@ -19,7 +19,7 @@ build() {
     echo "$source/target/debug"
 }
 previous=$(build)
-outdated=$(build 0.6.0)
+outdated=$(build 0.12.0)
 
 sh tests/isolate.sh python3 -B tests/suites/compat_inputs.py "$previous" "$current"
 sh tests/isolate.sh python3 -B tests/suites/compat.py "$previous" "$current" "$outdated"

@@ -84,11 +84,11 @@ pub fn admit(
     key: Option<&Key>,
     peer: Option<IpAddr>,
 ) -> Result<Arc<Session>, Refusal> {
-    // Every manager from 0.5.0 on takes blank lines. An earlier one stays among the known managers,
-    // so that the spool keeps its records.
-    if !manager.blanks {
+    // A manager that is too old stays among the known ones, so that the spool keeps its records.
+    let oldest = Release::OLDEST_PEER;
+    if manager.release < Some(oldest) {
         let name = &manager.name;
-        let text = format!("manager {name} is older than 0.5.0: upgrade tcpmon-manager there");
+        let text = format!("manager {name} is older than {oldest}: upgrade tcpmon-manager there");
         return Err(Refusal::with_reply(text));
     }
     let admitted = lock(&agent.managers).admit(manager, key, clock::mono());
@@ -493,7 +493,6 @@ impl Agent {
             stale: self.recorder.stale_targets(),
             up: Some(recorder::uptime_at(clock::mono())),
             http: self.http_address.get().copied().map(listen::advertised_address),
-            version: Some(Release::current()),
         }
     }
 
@@ -997,12 +996,12 @@ mod tests {
     }
 
     #[test]
-    fn a_manager_before_0_5_is_refused() {
+    fn a_manager_before_0_13_is_refused() {
         let (_time, _disk) = (time::start(1), disk::start());
         let (agent, _) = connected_agent();
-        let old = Hello { release: None, blanks: false, ..hello() };
+        let old = Hello { release: None, ..hello() };
         assert!(agent.accept(&old).err().unwrap().contains("upgrade tcpmon-manager"));
-        assert!(agent.accept(&Hello { release: None, ..hello() }).is_ok());
+        assert!(agent.accept(&hello()).is_ok());
     }
 
     /// The agent stops in the middle of a backlog. Without a link, its next run fills the spool.

@@ -61,7 +61,6 @@ impl Prober {
             addresses: summary.addresses,
             threshold: summary.settings.threshold,
             cannot_trace: summary.cannot_trace,
-            settles_doubts: None,
             dead_family: summary.dead_family,
             symptoms: Some(summary.settings.symptoms),
             resolves_nothing: self.resolver.resolves_nothing(),

@@ -184,7 +184,6 @@ impl Checkpoint {
         LineSettings {
             threshold: self.threshold,
             public: self.addresses.public,
-            settles_doubts: true,
             symptoms: self.symptoms,
         }
     }

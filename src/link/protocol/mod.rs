@@ -94,16 +94,15 @@ pub struct Hello {
     pub at: Wall,
     /// The sender's release, or `None` if that is 0.12.0 or earlier.
     pub release: Option<Release>,
-    pub capabilities: Option<Capabilities>,
     /// The local IP address of an agent's end of the connection, which lets the manager detect NAT.
     pub addr: Option<IpAddr>,
     /// Whether the sender is a manager that reads the compact form of records.
     pub compact: bool,
-    /// Whether the sender is a manager that takes a blank line as a keepalive, and answers with one.
+    /// Whether the sender is a manager that takes a blank line as a keepalive. Agents of 0.13.0 refuse any other.
     pub blanks: bool,
 }
 
-object_fields!(Hello: role, id, name, instance, at, release, capabilities, addr, compact or false,
+object_fields!(Hello: role, id, name, instance, at, release, addr, compact or false,
     blanks or false);
 object_fields!(Revision: owner, owner_name, counter <= COUNTER_MAX, hash);
 
@@ -118,18 +117,12 @@ impl Hello {
             instance,
             at,
             release: Some(Release::current()),
-            capabilities: (!is_manager).then_some(Capabilities),
             addr: None,
             compact: is_manager,
             blanks: is_manager,
         }
     }
 }
-
-/// A fixed list of features in an agent's hello, without which managers up to 0.12.0 withhold most
-/// kinds of target. Later managers go by the agent's release.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Capabilities;
 
 /// The proof that the sender of a [`Hello`] owns its ID.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -187,7 +180,7 @@ impl From<(Epoch, u64)> for Cursor {
 
 /// The status that an agent includes in each keepalive.
 ///
-/// `path`, `line` and `up` are optional only so that the manager can read the `version` of an agent
+/// `path`, `line` and `up` are optional only so that the manager can read the keepalive of an agent
 /// that it refuses.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Status {
@@ -221,8 +214,6 @@ pub struct Status {
     pub stale: Vec<Name>,
     /// The host's uptime.
     pub up: Option<HostUptime>,
-    /// The agent's release, for managers and from agents whose hello has none. It is `None` before 0.2.0.
-    pub version: Option<Release>,
     /// The address of the agent's `--http` server, if any, to which jobs send their heartbeat
     /// check-ins.
     pub http: Option<SocketAddr>,
@@ -230,7 +221,7 @@ pub struct Status {
 
 object_fields!(Status: epochs <= EPOCHS_MAX, more or false, forks <= EPOCHS_MAX or Vec::new(), compare, revision,
     trouble <= TEXT_LEN_MAX, offline, path, line, unresolved <= SEQ_MAX or 0,
-    stale <= STALE_TARGETS_MAX or Vec::<Name>::new(), version, http; up);
+    stale <= STALE_TARGETS_MAX or Vec::<Name>::new(), http; up);
 
 /// The uptime of an agent's host.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use super::{Capabilities, EpochRange, HostUptime, Message, Status};
+use super::{EpochRange, HostUptime, Message, Status};
 use crate::base::crypto::base64_string;
 use crate::base::json::{
     self, Field, Member, Members, Object, Value, at_most, has_key, object, read_member, string,
@@ -55,16 +55,6 @@ impl Field for [u8; 32] {
 
     fn write(&self, out: &mut String) {
         string(out, &base64_string(self));
-    }
-}
-
-impl Field for Capabilities {
-    fn read(_: &Value<'_>) -> Result<Capabilities, String> {
-        Ok(Capabilities)
-    }
-
-    fn write(&self, out: &mut String) {
-        out.push_str(r#"["trusted-cert","ping","dns","heartbeat","http","link-local","cron","json-tests","http-secrets"]"#);
     }
 }
 

@@ -8,6 +8,9 @@ use crate::base::text::display_as;
 pub struct Release(pub u32, pub u32, pub u32);
 
 impl Release {
+    /// The earliest release that this one works with, as an agent and as a manager.
+    pub const OLDEST_PEER: Release = Release(0, 13, 0);
+
     /// Returns the release of this program.
     pub fn current() -> Release {
         Release::parse(env!("CARGO_PKG_VERSION")).expect("the package has a valid version")

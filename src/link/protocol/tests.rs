@@ -38,7 +38,6 @@ fn every_message() -> Vec<Message> {
         unresolved: 12,
         stale: vec!["web".parse().unwrap()],
         up: Some(HostUptime { boot: "b".into(), up_ms: 4 }),
-        version: None,
         http: None,
     };
     let target = |failure: Option<(FailureKind, String)>| TargetNow {
@@ -141,7 +140,6 @@ fn the_largest_lists_fit_a_line() {
         unresolved: u64::MAX,
         stale: vec!["x".repeat(crate::model::NAME_LEN_MAX).parse().unwrap(); STALE_TARGETS_MAX],
         up: Some(HostUptime { boot: "x".repeat(1000), up_ms: u64::MAX }),
-        version: None,
         http: None,
     };
     let beat = Message::Beat { at: Wall(u64::MAX), status: Some(Box::new(status)) };

@@ -1,7 +1,7 @@
 //! Recognises the files that the menu can import as lists of targets.
 //!
-//! Some of them are valid fleet files too. They still count as lists here, because scripts that were
-//! written for 0.9.0 answer a question about exactly these files.
+//! Some of them are valid fleet files too. They still count as lists here, because scripts that pipe
+//! their answers into the menu expect its question about exactly these files.
 
 use std::path::{Path, PathBuf};
 

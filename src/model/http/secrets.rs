@@ -12,7 +12,7 @@ impl HttpCheck {
         if !is_plain_header(&header.name) || self.secrets.contains(&header.value) {
             return true;
         }
-        // Managers of release 0.3.0 don't send `secrets`. If nothing else explains the credentials,
+        // A configuration that was saved under 0.3.0 has no `secrets`. If nothing else explains the credentials,
         // one of the plain headers must have come from the environment.
         self.has_credentials
             && self.secrets.is_empty()

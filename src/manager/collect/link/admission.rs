@@ -7,9 +7,6 @@ use crate::manager::store::invitations;
 /// Why the connection of a revoked agent was ended or refused.
 pub(super) const REVOKED: &str = "its key was revoked";
 
-/// The earliest release of an agent that the manager serves.
-const OLDEST_AGENT: Release = Release(0, 7, 0);
-
 /// How long one process must keep another out to count as a clone. The session of a process that
 /// has been restarted times out sooner.
 const CLONED_AFTER: Duration = Duration::from_secs(2 * IDLE_TIMEOUT_S);
@@ -102,15 +99,15 @@ impl Link {
         }
     }
 
-    /// Refuses an agent that is too old, given the `version` in its keepalive. That is a contact, so
+    /// Refuses an agent that is too old, once it has sent a keepalive. That is a contact, so
     /// the agent then counts as outdated instead of away.
     ///
     /// The agent gets no `bye`, after which it might forget this manager and delete its records.
-    pub(super) fn check_release(&self, version: Option<Release>, now: Wall) -> Result<()> {
+    pub(super) fn check_release(&self, now: Wall) -> Result<()> {
         let inner = &mut *lock(&self.inner);
-        let release = inner.session.as_ref().and_then(|session| session.release).or(version);
+        let release = inner.session.as_ref().and_then(|session| session.release);
         inner.shown.version = release.filter(|release| *release != Release::current());
-        if release >= Some(OLDEST_AGENT) {
+        if release >= Some(Release::OLDEST_PEER) {
             return Ok(());
         }
         if !std::mem::replace(&mut inner.shown.is_outdated, true) {
@@ -120,7 +117,7 @@ impl Link {
         }
         inner.shown.last_seen = Some(now);
         inner.refused_at = clock::mono();
-        Err(Error::new(format!("it is older than {OLDEST_AGENT}")))
+        Err(Error::new(format!("it is older than {}", Release::OLDEST_PEER)))
     }
 
     /// Lets an outdated agent count as away once it has stopped trying to connect.

@@ -32,30 +32,20 @@ const KEEPALIVE_SLACK: Duration = Duration::from_millis(500);
 /// The configuration that an agent should have.
 pub(super) struct AgentConfig {
     targets: Arc<[Target]>,
-    /// Whether the configuration is written for an agent of 0.12.0 or earlier.
-    is_for_old_agent: bool,
     heartbeats: HashMap<Name, SecretHash>,
     pub(super) hash: ContentHash,
 }
 
 impl AgentConfig {
-    fn new(targets: Arc<[Target]>, is_for_old_agent: bool) -> AgentConfig {
-        let text = config_text(&targets, is_for_old_agent);
+    fn new(targets: Arc<[Target]>) -> AgentConfig {
+        let text = config::agent_config_json(&targets);
         let hash = protocol::content_hash(&text);
         memory::release(text.into_bytes());
         let heartbeats = targets
             .iter()
             .filter_map(|target| Some((target.name.clone(), target.kind.timing()?.secret_hash()?)))
             .collect();
-        AgentConfig { targets, is_for_old_agent, heartbeats, hash }
-    }
-}
-
-fn config_text(targets: &[Target], is_for_old_agent: bool) -> String {
-    if is_for_old_agent {
-        config::old_agent_config_json(targets)
-    } else {
-        config::agent_config_json(targets)
+        AgentConfig { targets, heartbeats, hash }
     }
 }
 
@@ -66,15 +56,12 @@ impl Link {
         let reads_only = self.current_keys().is_some_and(|keys| only_reads(keys.first()));
         // Don't hold the lock while building the configuration, because hashing a large one is
         // slow.
-        let has_old_agent = lock(&self.inner).has_old_agent;
-        let config = AgentConfig::new(targets.drain(..).collect(), has_old_agent);
+        let config = AgentConfig::new(targets.drain(..).collect());
         memory::release(targets);
 
         let mut inner = lock(&self.inner);
         inner.reads_only = reads_only;
         inner.set_config(config);
-        // Another release may have connected meanwhile.
-        inner.adapt_config();
         drop(inner);
 
         self.notifier.notify();
@@ -111,7 +98,7 @@ impl Link {
         let Some(line) = &status.line else { return };
         let mut inner = lock(&self.inner);
         let public = inner.shown.origin.and_then(|origin| origin.public_address());
-        let mut settings = LineSettings { public, settles_doubts: true, ..inner.line_settings };
+        let mut settings = LineSettings { public, ..inner.line_settings };
         settings.symptoms.is_backup = line.addresses.is_backup(&inner.main_line) == Some(true);
         let revision = status.revision.as_ref();
         let is_owner = revision.is_none_or(|revision| revision.owner == self.manager.identity.id);
@@ -221,7 +208,6 @@ impl Link {
         }
 
         let targets = Arc::clone(&config.targets);
-        let is_for_old_agent = config.is_for_old_agent;
         let applied_counter = inner.applied.as_ref().map_or(0, |applied| applied.counter);
         let revision = Revision {
             owner: self.manager.identity.id,
@@ -236,7 +222,7 @@ impl Link {
         let is_leaving = inner.is_leaving;
         drop(inner);
 
-        let text = config_text(&targets, is_for_old_agent);
+        let text = config::agent_config_json(&targets);
         let take_over = self.manager.options.take_over;
         let messages = Offer::messages(&revision, take_over, is_leaving, &text).collect();
         memory::release(text.into_bytes());
@@ -304,14 +290,6 @@ impl Inner {
         self.applied.as_ref().is_none_or(|applied| applied.hash != config.hash)
     }
 
-    /// Rewrites the configuration if it is meant for another release than the agent's.
-    pub(super) fn adapt_config(&mut self) {
-        let Some(config) = &self.wanted else { return };
-        if config.is_for_old_agent != self.has_old_agent {
-            self.set_config(AgentConfig::new(Arc::clone(&config.targets), self.has_old_agent));
-        }
-    }
-
     /// Keeps the check-in in a record, if it has one. A change of outcome is saved promptly.
     pub(super) fn remember_check_in(&mut self, body: &Body) {
         let (Some(ClockDetail::CheckIn { target, run }), Some(config)) =
@@ -344,8 +322,6 @@ mod tests {
 
     use super::*;
     use crate::base::units::AddressFilter;
-    use crate::fleet::{KeyRule, parse_fleet};
-    use crate::link::protocol::Release;
     use crate::link::protocol::{EpochRange, Hello, Role};
     use crate::manager::simulated::{SimLink, SimManager};
     use crate::model::{Epoch, Id, Wall};
@@ -361,10 +337,6 @@ mod tests {
     impl Fixture {
         /// Connects an agent that has no targets yet.
         fn connect() -> Fixture {
-            Fixture::connect_release(Some(Release::current()))
-        }
-
-        fn connect_release(release: Option<Release>) -> Fixture {
             let data = Path::new("/manager");
             let fleet = data.join("fleet.json");
             files::ensure_dir(data).unwrap();
@@ -374,13 +346,12 @@ mod tests {
             let manager = SimManager::start(data, &name, &fleet, false, u64::MAX).unwrap();
 
             let name = "attic".parse().unwrap();
-            let hello = Hello { release, ..Hello::new(Role::Agent, Id(7), name, Id(8), Wall(0)) };
+            let hello = Hello::new(Role::Agent, Id(7), name, Id(8), Wall(0));
             let session = manager.begin(&hello.name, &hello).unwrap();
 
             let mut fixture = Fixture { _manager: manager, session };
             let epochs = vec![EpochRange { epoch: Epoch(1), first: 1, last: 0 }];
-            let version = Some(Release::current());
-            let status = Some(Status { epochs, version, ..Status::default() });
+            let status = Some(Status { epochs, ..Status::default() });
             fixture.send(Message::Beat { at: Wall(0), status: status.map(Box::new) });
             let first = fixture.next_offer().unwrap();
             fixture.send(Message::Applied(first.revision));
@@ -408,25 +379,6 @@ mod tests {
                 config::parse_agent_config(text.as_bytes(), &AddressFilter::default()).unwrap();
             self.session.link.set_targets(targets);
             self.next_offer()
-        }
-    }
-
-    #[test]
-    fn an_agent_without_a_release_gets_no_new_key() {
-        let text = br#"{"targets": ["a https://h/",
-            {"name": "b", "address": "http://h/", "cert": "trusted", "headers": {"X-Api-Key": "k"}}]}"#;
-        let fleet = parse_fleet(text, KeyRule::Waived).unwrap();
-        for release in [None, Some(Release::current())] {
-            let (_time, _disk) = (time::start(1), disk::start());
-            let mut fixture = Fixture::connect_release(release);
-            fixture.session.link.set_targets(fleet.targets_for(&"local".parse().unwrap()));
-            let Offer { text, revision, .. } = fixture.next_offer().unwrap();
-            assert_eq!(revision.hash, protocol::content_hash(&text));
-            assert_eq!(text.contains("\"cert\""), release.is_some(), "{text}");
-            let targets = config::parse_agent_config(text.as_bytes(), &AddressFilter::default());
-            let targets = targets.unwrap();
-            assert_eq!(targets[0].has_client_defaults, release.is_some(), "{text}");
-            assert_eq!(targets[1].sends_credentials(), release.is_some(), "{text}");
         }
     }
 

@@ -70,8 +70,6 @@ struct Inner {
     shown: board::LinkState,
     /// The configuration that the agent should have. The link is idle until this is set.
     wanted: Option<AgentConfig>,
-    /// Whether the agent's latest hello had no release, because it is of 0.12.0 or earlier.
-    has_old_agent: bool,
     /// The revision counter of the configuration that was last sent to the agent.
     offered_counter: u64,
     /// The revision of the configuration that the agent is currently using.
@@ -391,8 +389,6 @@ impl Link {
         let mut inner = lock(&self.inner);
         inner.state.record_hello(hello.id, hello.at, hello_times);
         inner.reads_only = only_reads(key);
-        inner.has_old_agent = hello.release.is_none();
-        inner.adapt_config();
         inner.shown.is_revoked = false;
         inner.shown.dials_name = dials_name;
         if inner.reads_only {

@@ -1,6 +1,6 @@
 //! Determines whether the target or the agent's network is to blame for an unanswered probe. This
 //! is only needed for the records of early releases, which lack the cause. Current agents determine
-//! it themselves, in `probe::path`. The rule here must not change, so that old records keep their
+//! it themselves, in `line::path`. The rule here must not change, so that old records keep their
 //! classification.
 //!
 //! An unanswered probe is buffered until its cause is known:

@@ -342,7 +342,7 @@ impl Intake {
             return Err(Error::new("the agent sent a keepalive without its status"));
         };
         let now = self.link.manager.now();
-        self.link.check_release(status.version, now)?;
+        self.link.check_release(now)?;
         let is_replaced = self.link.is_replaced(status.revision.as_ref());
         let is_first = self.link.with(|inner| {
             let is_first = inner.apply_status(&status, is_replaced, now);

@@ -743,12 +743,12 @@ fn only_a_window_probe_is_answered_without_a_sync() {
     }
 }
 
-/// Connects as an agent whose release is only in its keepalive, and returns the session if it is accepted.
-fn connect_as(manager: &SimManager, version: Option<Release>) -> Option<SimLink> {
-    let hello = Hello { release: None, ..hello("greedy", 7) };
+/// Connects as an agent of this `release`, and returns the session if it is accepted.
+fn connect_as(manager: &SimManager, release: Option<Release>) -> Option<SimLink> {
+    let hello = Hello { release, ..hello("greedy", 7) };
     let mut session = manager.begin(&hello.name, &hello).unwrap();
     let epochs = vec![EpochRange { epoch: Epoch(1), first: 1, last: 0 }];
-    let status = Some(Status { epochs, version, ..Status::default() });
+    let status = Some(Status { epochs, ..Status::default() });
     let Err(error) =
         say(&mut session, &Message::Beat { at: Wall(0), status: status.map(Box::new) })
     else {
@@ -760,12 +760,12 @@ fn connect_as(manager: &SimManager, version: Option<Release>) -> Option<SimLink>
 }
 
 #[test]
-fn only_agents_before_0_7_are_refused() {
+fn only_agents_before_0_13_are_refused() {
     for (version, is_served) in [
         (None, false),
-        (Some(Release(0, 6, 9)), false),
-        (Some(Release(0, 7, 0)), true),
-        (Some(Release(0, 10, 0)), true),
+        (Some(Release(0, 12, 9)), false),
+        (Some(Release(0, 13, 0)), true),
+        (Some(Release(0, 15, 0)), true),
     ] {
         let (_time, _disk) = (time::start(1), disk::start());
         assert_eq!(connect_as(&manager(u64::MAX), version).is_some(), is_served, "{version:?}");
@@ -781,9 +781,9 @@ fn a_refused_agent_is_announced_once_and_is_away_only_after_it_stops_trying() {
         for second in 1..400 {
             time::set_mono(Mono(second * 1_000_000));
             if second % 15 == 1 && second < 300 {
-                assert!(connect_as(&manager, Some(Release(0, 6, 0))).is_none());
+                assert!(connect_as(&manager, None).is_none());
             } else if second == 320 && is_upgraded {
-                assert!(connect_as(&manager, Some(Release(0, 12, 0))).is_some());
+                assert!(connect_as(&manager, Some(Release(0, 13, 0))).is_some());
             }
             link.check_outdated();
             link.update_absences();
