@@ -1,7 +1,7 @@
 //! Replaces a file that several processes may be editing, without losing any of their edits.
 //!
 //! Writers queue for a [lock](mod@super::lock) that the kernel releases. It can admit two of them, for
-//! example from different containers, so the temporary files also act as a fence: each writer
+//! example of different users or releases, so the temporary files also act as a fence: each writer
 //! creates its own, deletes all others, and only then compares the content. Of two writers that saw
 //! the same content, at least one has lost its temporary file and can't rename it. That also cleans
 //! up after writers that were killed.

@@ -29,7 +29,7 @@ const RESTRICTED_APIS: [(&str, &[&str], &[&str]); 3] = [
             "ToSocketAddrs",
             "to_socket_addrs",
         ],
-        // On Linux, a bound socket is the lock of a data directory.
+        // The lock of a data directory also tests its control socket.
         &[
             "src/net/",
             "src/link/",
