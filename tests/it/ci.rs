@@ -34,14 +34,14 @@ fn sh(dir: &TempDir, args: &[&str]) -> Command {
 /// Runs `.ci/run` on a machine that can't run the suite `arm`. If `failing` names a suite, it can't
 /// run that either. Otherwise, `make` fails if those are its arguments.
 ///
-/// If nothing fails, `alertmanager` and `uplink` wait for each other in their namespaces, so a release
+/// If nothing fails, `alertmanager` and `small` wait for each other in their namespaces, so a release
 /// check that ran them one after the other would never end.
 fn run_ci(args: &[&str], failing: &str) -> Finished {
     let isolate = r#"
         [ "$FAILING" != isolation ] || { echo 'not permitted'; exit 1; }
         case $3 in
         NAME=alertmanager) [ -n "$FAILING" ] || read -r _ <meeting ;;
-        NAME=uplink) [ -n "$FAILING" ] || echo >meeting ;;
+        NAME=small) [ -n "$FAILING" ] || echo >meeting ;;
         esac
         echo "isolated: $*"
         shift
@@ -124,7 +124,7 @@ fn a_full_ci_run_includes_each_suite_once() {
 
 #[test]
 fn the_release_check_runs_every_suite_that_needs_only_this_machine() {
-    let left_out = "arm containers deb dist guests install portable static paths recordings";
+    let left_out = "arm containers deb dist guests install portable static cert-chains recordings";
     let done = run_ci(&["release"], "");
     for suite in suites().iter().map(String::as_str).chain(["new"]) {
         let expected = match suite {
@@ -134,7 +134,7 @@ fn the_release_check_runs_every_suite_that_needs_only_this_machine() {
         assert_eq!(count_runs(&done, suite), expected, "{suite}: {done}");
     }
     let reason = "(needs a file that you have to fetch)";
-    let ending = format!("; failed: none; skipped: paths {reason}, recordings {reason}");
+    let ending = format!("; failed: none; skipped: cert-chains {reason}, recordings {reason}");
     assert!(last_line(done.code(0)).ends_with(&ending), "{done}");
 }
 

@@ -1,4 +1,4 @@
-//! Tests valid and invalid certificate paths. `make suite NAME=paths` covers many more.
+//! Tests valid and invalid certificate paths. `make suite NAME=cert-chains` covers many more.
 
 use super::*;
 use crate::base::units::parse_utc;

@@ -4,7 +4,7 @@
 set -eu
 
 cd "$(dirname "$0")/../.."
-[ -f "${1:-}" ] || { echo "paths: say which file: make suite NAME=paths ARGS=limbo.json"; exit 1; }
+[ -f "${1:-}" ] || { echo "cert-chains: say which file: make suite NAME=cert-chains ARGS=limbo.json"; exit 1; }
 cases=$(mktemp)
 trap 'rm -f "$cases"' EXIT
 python3 - "$1" >"$cases" <<'PYTHON'
@@ -51,4 +51,4 @@ for case in json.load(open(sys.argv[1]))["testcases"]:
     print(name, "good" if is_good else "bad", case["expected_peer_name"]["value"], at, *lists)
 PYTHON
 TCPMON_PATHS=$cases sh tests/filters.sh run cargo test --profile unit --lib -- tls::path
-echo "paths: $(wc -l <"$cases") cases judged"
+echo "cert-chains: $(wc -l <"$cases") cases judged"

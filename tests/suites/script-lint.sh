@@ -38,5 +38,5 @@ IFS='
 # shellcheck disable=SC2086
 [ -z "$python" ] || ruff check --isolated --no-cache --select E4,E7,E9,F,B $python || status=1
 # shellcheck disable=SC2086
-echo "scripts: linted" $shell $python
+echo "script-lint: linted" $shell $python
 exit "$status"
