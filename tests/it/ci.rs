@@ -129,6 +129,8 @@ fn the_release_check_runs_every_suite_that_needs_only_this_machine() {
     for suite in suites().iter().map(String::as_str).chain(["new"]) {
         let expected = match suite {
             "torture" => 5,
+            // It runs again for the simulation `blinded`, at its full length.
+            "library" => 2,
             _ => usize::from(!left_out.split(' ').any(|name| name == suite)),
         };
         assert_eq!(count_runs(&done, suite), expected, "{suite}: {done}");
