@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds the previous release from git, and tests its inputs, its data, an upgrade in either order, and the refusal of 0.6.0
+# Builds the previous release from git, and tests its inputs, its data, an upgrade in either order, and the refusal of 0.12.0
 # Needs: root namespaces mounts iproute2 git python3
 set -eu
 
