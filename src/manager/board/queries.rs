@@ -134,7 +134,11 @@ impl Board {
     }
 
     /// Returns why `subject` is [`Condition::Gone`], unless it has left the fleet or `audience`.
-    pub fn closure(&self, subject: &Subject, audience: &Selection) -> Option<Closure> {
+    pub(in crate::manager) fn closure(
+        &self,
+        subject: &Subject,
+        audience: &Selection,
+    ) -> Option<Closure> {
         let index = self.find_subject(subject)?;
         let Some(target) = index.target() else {
             return audience.has_agent(subject.name()).then_some(Closure::Unwatched);
@@ -148,14 +152,14 @@ impl Board {
         audience.has_target(subject.name()).then_some(closure)
     }
 
-    pub fn rows_named(&self, target: &Name) -> impl Iterator<Item = RowNo> {
+    pub(in crate::manager) fn rows_named(&self, target: &Name) -> impl Iterator<Item = RowNo> {
         self.rows.find_target(target).into_iter().flat_map(|target| self.rows.of_target(target))
     }
 
     /// If `change` ends a down or slow period, sets its `uncounted_ms` to the part of that period
     /// that doesn't count as downtime. This is the time without measurements, plus the time in
     /// maintenance windows that are excluded from uptime.
-    pub fn without_gaps(&self, mut change: Change) -> Change {
+    pub(in crate::manager) fn without_gaps(&self, mut change: Change) -> Change {
         let Subject::Target(target) = &change.subject else { return self.with_site_outage(change) };
         let has_ended =
             matches!(change.was.condition, Condition::Down | Condition::Slow | Condition::Lossy)

@@ -110,7 +110,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         report
     }
 
-    /// Returns the quality of an agent's line in each bar of one of [`Scope::line_charts`], from the
+    /// Returns the quality of an agent's line in each bar of one of [`Scope::line_charts`](super::Scope::line_charts), from the
     /// oldest bar to the one that contains `now`.
     pub fn line_chart(&self, agent: &Name, size: ChartSize, now: Wall) -> Vec<QualitySummary> {
         let mut bars = vec![QualitySummary::default(); size.1];
@@ -120,7 +120,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         bars
     }
 
-    /// Removes and returns the measurements of the line of [`Scope::detailed_site`].
+    /// Removes and returns the measurements of the line of [`Scope::detailed_site`](super::Scope::detailed_site).
     pub fn take_line_samples(&mut self) -> LineSamples {
         let replays = self.replays.values_mut().flat_map(BTreeMap::values_mut);
         LineSamples::join(replays.filter_map(|replay| replay.line.samples.take()))

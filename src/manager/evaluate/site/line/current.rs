@@ -76,7 +76,7 @@ pub struct LineLink {
     pub status: Option<LineStatus>,
     /// The public address from which the agent last connected.
     pub origin: Option<IpAddr>,
-    /// Whether the manager's own site [explains](super::OwnSite::explains) the disconnection.
+    /// Whether the manager's own site [explains](crate::manager::evaluate::site::OwnSite::explains) the disconnection.
     pub is_manager_offline: bool,
 }
 
