@@ -83,7 +83,14 @@ impl Loss {
         }
     }
 
-    /// Leaves out what is lost between the last reply and the next, because it is part of an outage.
+    /// Like [`Loss::interrupt`], after a probe that failed on the agent's side. The route may have changed
+    /// too, so the next connection sets the normal connect time.
+    pub fn excuse(&mut self) {
+        self.interrupt();
+        self.baseline_us = None;
+    }
+
+    /// Leaves out the requests that are lost between the last reply and the next, because they are part of an outage.
     pub fn interrupt(&mut self) {
         self.is_interrupted = true;
     }
@@ -92,7 +99,7 @@ impl Loss {
     fn record_connect(&mut self, us: u64) {
         let baseline_us = self.baseline_us.unwrap_or(us);
         let is_retransmitted = us >= (baseline_us + RETRANSMITTED_US).max(INITIAL_RTO_US);
-        self.push(is_retransmitted && !self.is_interrupted);
+        self.push(is_retransmitted);
         // Let the baseline connect time fall immediately but rise only slowly. It must be able to
         // rise, because the route may get longer.
         self.baseline_us = Some(us.min(baseline_us + INITIAL_RTO_US / 64));
@@ -191,6 +198,17 @@ pub fn was_lossy(rules: &Rules, loss: Ratio) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_slow_connection_after_an_outage_is_loss_unless_the_agent_was_cut_off() {
+        for (pause, lost) in [(Loss::interrupt as fn(&mut Loss), 1), (Loss::excuse, 0)] {
+            let mut loss = Loss::default();
+            loss.record(Measurement::Connected(20_000).into());
+            pause(&mut loss);
+            loss.record(Measurement::Connected(1_020_000).into());
+            assert_eq!(loss.share(), Ratio(lost, 2));
+        }
+    }
 
     /// Records connections with these connect times, and returns the number of retransmissions.
     fn repeated(ms: impl IntoIterator<Item = u64>) -> u64 {

@@ -201,7 +201,7 @@ impl RowTimeline {
         self.mark_stale_if_overdue(at);
         self.health.recent.clear();
         self.health.decided = None;
-        self.health.loss.interrupt();
+        self.health.loss.excuse();
         self.push_change(at, State::Unknown);
         self.set_last(at);
     }
