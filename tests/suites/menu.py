@@ -200,7 +200,7 @@ def check_log_waits_for_the_view(directory):
         rig.wait_for(WAIT_S, "the alert", done.exists)
         # A later frame shows that everything before it has been read.
         menu.position = len(menu.output)
-        menu.expect(r"web +down ")
+        menu.expect(r"web +(\x1b\[[0-9;]*m)+down ")
         rig.check("nothing writes into the live view", b"out of paper" not in menu.output, menu.output[-1000:])
         menu.type("")
         menu.expect("out of paper")
