@@ -484,7 +484,7 @@ fn the_year_on_pages_and_the_api_have_old_outages_with_their_causes() {
         ("/api/v1/outages?since=100d", r#""why""#, 0),
         ("/api/v1/outages?since=900d&until=100d&sites=true", r#""cause":"host""#, 2),
         ("/target/web?range=1y", "refused", 1),
-        ("/target/web?range=1y", "Outages in the last year", 1),
+        ("/target/web?range=1y", "<time>1 h</time>", 1),
         ("/target/web", "refused", 0),
         ("/site/attic?range=1y", "<time>1 h", 2),
         ("/site/attic", "<time>1 h", 0),
