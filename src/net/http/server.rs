@@ -3,7 +3,7 @@
 //!
 //! Each connection has its own thread, so a slow client doesn't delay the others.
 
-use std::io::{self, BufReader, Write};
+use std::io::{self, BufReader, BufWriter, Write};
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::rc::Rc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -67,8 +67,15 @@ pub struct EventStream(TimedStream);
 impl EventStream {
     /// Sends one event. `data` may have several lines.
     pub fn send(&mut self, name: &str, data: &str) -> io::Result<()> {
-        let data = data.replace('\n', "\ndata: ");
-        send(&mut self.0, format!("event: {name}\ndata: {data}\n\n").as_bytes())
+        // Many streams may send the same large text, so only a small event is copied into one packet.
+        self.0.set_timeout(send_timeout(data.len()));
+        let mut buffer = BufWriter::new(&mut self.0);
+        writeln!(buffer, "event: {name}")?;
+        for line in data.split('\n') {
+            writeln!(buffer, "data: {line}")?;
+        }
+        writeln!(buffer)?;
+        buffer.flush()
     }
 }
 
@@ -230,9 +237,12 @@ fn read_request(
 }
 
 fn send(out: &mut TimedStream, bytes: &[u8]) -> io::Result<()> {
-    let transfer_time = Duration::from_secs((bytes.len() / SEND_BYTES_PER_S) as u64);
-    out.set_timeout(SEND_TIMEOUT + transfer_time);
+    out.set_timeout(send_timeout(bytes.len()));
     out.write_all(bytes)
+}
+
+fn send_timeout(len: usize) -> Duration {
+    SEND_TIMEOUT + Duration::from_secs((len / SEND_BYTES_PER_S) as u64)
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use super::page::{Parts, dead_end};
 use super::query::Query;
 use super::{Result, Web, cached_page};
 use crate::base::json::{Object, object_text};
+use crate::model::{Mono, micros};
 use crate::net::http::access::{self, Grant};
 use crate::net::http::request::Request;
 use crate::net::http::server::Answer;
@@ -28,31 +29,45 @@ pub fn stream_updates(web: &Arc<Web>, request: &Request) -> Answer {
     let web = Arc::clone(web);
     let request = request.clone();
     Answer::Events(Box::new(move |events| {
-        let mut sent = Arc::default();
+        let mut sent = None;
         let refusal = loop {
-            match current_page(&web, &request) {
-                Ok(parts) => {
-                    events.send(EVENT, &describe_changes(&sent, &parts))?;
-                    sent = parts;
+            match next_update(&web, &request, sent.as_ref()) {
+                Ok((parts, update)) => {
+                    sent = Some(parts);
+                    events.send(EVENT, &update)?;
                 }
                 Err(reply) => break reply,
             }
-            clock::sleep(UPDATE_INTERVAL);
+            clock::sleep(time_to_next_update(clock::mono()));
         };
         let Some(parts) = dead_end(&web, &request, refusal.status) else { return Ok(()) };
-        events.send(EVENT, &describe_changes(&sent, &parts))
+        events.send(EVENT, &describe_changes(&sent.unwrap_or_default(), &parts))
     }))
 }
 
-fn current_page(web: &Web, request: &Request) -> Result<Arc<Parts>> {
+/// Returns how long a stream waits. All streams wake at the same moments, and so get the same view.
+fn time_to_next_update(now: Mono) -> Duration {
+    UPDATE_INTERVAL - Duration::from_micros(now.0 % micros(UPDATE_INTERVAL))
+}
+
+/// Returns the current page, and its difference from the version that was `sent`.
+fn next_update(
+    web: &Web,
+    request: &Request,
+    sent: Option<&Arc<Parts>>,
+) -> Result<(Arc<Parts>, Arc<str>)> {
     let grant = web.grant(request)?;
-    match cached_page(&web.view(&grant), &Query::from_request(request)) {
+    let view = web.view(&grant);
+    let parts = match cached_page(&view, &Query::from_request(request)) {
         // A reload would be redirected to the login.
         Err(reply) if reply.status == 404 && grant == Grant::Public && web.access.has_login() => {
-            Err(access::login_required())
+            return Err(access::login_required());
         }
-        outcome => outcome,
-    }
+        outcome => outcome?,
+    };
+    let describe = || describe_changes(&sent.cloned().unwrap_or_default(), &parts);
+    let update = view.pages.update(sent, &parts, &describe);
+    Ok((parts, update))
 }
 
 /// Returns a JSON object with a key for each part that differs from what was `sent`. The value is
@@ -93,6 +108,13 @@ fn pieces(markup: &str) -> impl Iterator<Item = &str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn streams_wake_together_whenever_they_began() {
+        for now_us in [7_000_000, 7_000_001, 7_400_000, 7_999_999] {
+            assert_eq!(Mono(now_us).after(time_to_next_update(Mono(now_us))), Mono(8_000_000));
+        }
+    }
 
     #[test]
     fn only_what_changed_is_sent() {

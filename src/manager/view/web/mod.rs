@@ -16,6 +16,7 @@ pub mod open_problems;
 mod outages;
 mod own_sites;
 mod page;
+mod page_cache;
 mod period;
 mod problems;
 mod public_names;
@@ -60,8 +61,6 @@ use crate::sys::files::read_token;
 
 /// How long a cached [`View`] is reused before it is rebuilt.
 const VIEW_LIFETIME: Duration = Duration::from_millis(500);
-/// Maximum number of rendered pages that each `View` caches.
-const PAGES_MAX: usize = 16;
 
 /// The state shared by all HTTP requests.
 struct Web {
@@ -214,13 +213,14 @@ impl Web {
     /// Returns a snapshot of the data that is visible at the access level `grant`. A cached
     /// snapshot is reused if it is recent enough.
     fn view(&self, grant: &Grant) -> Arc<View> {
+        // A view that was built while this request waited is recent enough, however long that took.
+        let asked_at = clock::mono();
         let mut views = lock(&self.views);
-        let now = clock::mono();
-        views.retain(|view| now.since(view.created) < VIEW_LIFETIME);
+        views.retain(|view| asked_at.since(view.created) < VIEW_LIFETIME);
         if let Some(view) = views.iter().find(|view| view.grant == *grant) {
             return Arc::clone(view);
         }
-        let view = Arc::new(View::new(self, grant, now));
+        let view = Arc::new(View::new(self, grant, clock::mono()));
         views.push(Arc::clone(&view));
         view
     }
@@ -236,20 +236,14 @@ impl Web {
 
 /// Returns the page for a query, from the view's cache if possible.
 fn cached_page(view: &View, query: &Query) -> Result<Arc<Parts>> {
-    if let Some(page) = lock(&view.pages).get(query) {
-        return Ok(Arc::clone(page));
-    }
-    let content = match &query.topic {
-        Topic::Fleet => status_page::render(view, query),
-        Topic::Target(name) => target_page::render(view, query, name)?,
-        Topic::Site(name) => site_page::render(view, query, name)?,
-    };
-    let page = Arc::new(page::frame(view, query, content));
-    let mut cache = lock(&view.pages);
-    if cache.len() < PAGES_MAX {
-        cache.insert(query.clone(), Arc::clone(&page));
-    }
-    Ok(page)
+    view.pages.page(query, &|| {
+        let content = match &query.topic {
+            Topic::Fleet => status_page::render(view, query),
+            Topic::Target(name) => target_page::render(view, query, name)?,
+            Topic::Site(name) => site_page::render(view, query, name)?,
+        };
+        Ok(page::frame(view, query, content))
+    })
 }
 
 fn find_handler(path: &str) -> Option<Handler> {

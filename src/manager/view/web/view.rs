@@ -5,14 +5,12 @@
 //! withholds. Only the operator sees addresses, agents, sites, error messages and certificates,
 //! except that a group's page and report include the lines of its own sites, and causes in plain words.
 
-use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
 use super::components::{UptimeSummary, time_element};
 use super::own_sites::lines_of_group;
-use super::page::Parts;
+use super::page_cache::PageCache;
 use super::public_names::DisplayNames;
-use super::query::Query;
 use super::strip::Scale;
 use super::totals::Totals;
 use super::{Result, Web, bad_request, history_unread, not_found};
@@ -70,8 +68,7 @@ pub struct View {
     trends: Arc<Trends>,
     charts: Arc<ChartReader>,
     reading: Arc<Mutex<()>>,
-    /// Rendered pages, cached by query.
-    pub pages: Mutex<HashMap<Query, Arc<Parts>>>,
+    pub pages: PageCache,
 }
 
 /// Unfiltered access to the manager.
@@ -211,7 +208,7 @@ impl View {
             trends: Arc::clone(&web.trends),
             charts: Arc::clone(&web.charts),
             reading: Arc::clone(&web.reading),
-            pages: Mutex::default(),
+            pages: PageCache::default(),
         }
     }
 
