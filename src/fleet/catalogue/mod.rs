@@ -48,7 +48,7 @@ pub use entry::TargetId;
 pub use matcher::{AgentNames, Match, Matcher, Probing};
 pub use revisions::RevisionKind;
 pub use target::CatalogueTarget;
-pub use windows::{MaintenancePeriod, Occurrences};
+pub use windows::MaintenancePeriod;
 
 /// The placeholder name that is shown for every target removed with `remove --with-data`.
 pub const FORGOTTEN: &str = "forgotten-with-its-data";

@@ -385,7 +385,7 @@ fn a_window_applies_to_the_targets_that_it_meant() {
     ] {
         let catalogue = catalogue(&fleets.iter().map(String::as_str).collect::<Vec<_>>());
         let target = catalogue.get(&name(label)).unwrap();
-        let periods = catalogue.occurrences(Span::ALL, 10).of(target);
+        let periods = periods_of(&catalogue, target);
         assert_eq!(catalogue.maintenance_of(target, Span::ALL, 10), periods);
         let found: Vec<_> =
             periods.iter().map(|of| (of.span.from.0, of.span.until.0, of.entered.0)).collect();
@@ -500,7 +500,7 @@ fn the_migration_keeps_rules_groups_anchors_and_windows() {
     let until = |ms| Span { from: Wall(0), until: Wall(ms) };
     assert_eq!(catalogue.dependencies(a), [(&name("p"), until(2_000))]);
     assert_eq!(catalogue.anchors(&name("x")), [(until(1_000), vec![&name("p")])]);
-    let periods = catalogue.occurrences(Span::ALL, 10).of(a);
+    let periods = periods_of(&catalogue, a);
     let periods: Vec<_> =
         periods.iter().map(|of| (of.span, of.entered, of.window.exclude)).collect();
     assert_eq!(periods, [(until(3_000), Wall(0), true)]);
@@ -610,7 +610,7 @@ fn window(pattern: &str, from: u64, to: u64, more: &str) -> String {
 fn a_window_keeps_its_latest_title_after_its_removal() {
     let titled = |title| format!("a 1{}", window("a", 1, 9, &format!(r#","title":"{title}""#)));
     let catalogue = catalogue(&[&titled("Updtes"), &titled("Updates"), "a 1"]);
-    let periods = catalogue.occurrences(Span::ALL, 10).of(catalogue.get(&name("a")).unwrap());
+    let periods = periods_of(&catalogue, catalogue.get(&name("a")).unwrap());
     let found: Vec<_> = periods.iter().map(|of| (of.entered, of.window.title.as_deref())).collect();
     assert_eq!(found, [(Wall(0), Some("Updates"))]);
     assert!(!catalogue.pruned(NOW, NOW).unwrap().to_text().contains("Upd"));
@@ -698,7 +698,7 @@ fn edits_of_release_0_2_after_a_rollback_are_added_once() {
         ["a", "c", "e", "n", "later"].map(|label| after.get(&name(label)).unwrap());
     assert_eq!([2_500, 3_500].map(|at| a.group_at(Wall(at)).unwrap().as_str()), ["g", "h"]);
     assert_eq!(Vec::from_iter(after.candidate_agents(a)), [&name("x")]);
-    let periods = after.occurrences(Span::ALL, 10).of(a);
+    let periods = periods_of(&after, a);
     let periods: Vec<Span> = periods.iter().map(|period| period.span).collect();
     assert_eq!(periods, [Span { from: Wall(2_000), until: Wall(3_000) }]);
     assert_eq!(c.removed(), Some(Wall(2_000)));
@@ -706,4 +706,9 @@ fn edits_of_release_0_2_after_a_rollback_are_added_once() {
     assert_eq!([3_500, 4_500].map(|at| n.rules.at(Wall(at)).down_after), [7, 3]);
     assert_eq!(later.added(), Wall(9_000));
     assert_eq!(after.targets().count(), 6);
+}
+
+fn periods_of(catalogue: &Catalogue, target: &CatalogueTarget) -> Vec<MaintenancePeriod> {
+    let occurrences = catalogue.occurrences(Span::ALL, 10);
+    occurrences.periods(&occurrences.coverage(target))
 }

@@ -71,6 +71,11 @@ pub struct Occurrences<'c> {
     with_wildcards: Vec<usize>,
 }
 
+/// The windows that apply to a target, by their indexes in [`Occurrences`], and the time for which each does.
+/// Targets with the same coverage have the same maintenance periods.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub struct Coverage(Vec<(usize, Span)>);
+
 impl Catalogue {
     /// Marks each one-off window that was deleted and then replaced by an overlapping window with
     /// the same target patterns. A marked window no longer applies retroactively.
@@ -101,7 +106,7 @@ impl Catalogue {
         occurrences
     }
 
-    /// Like [`Catalogue::occurrences`] followed by [`Occurrences::of`], but cheaper for one target.
+    /// Like [`Catalogue::occurrences`] followed by [`Occurrences::periods`], but cheaper for one target.
     pub fn maintenance_of(
         &self,
         target: &CatalogueTarget,
@@ -117,7 +122,7 @@ impl Catalogue {
                 occurrences.add(known, period, limit, known.corrected_at.is_none());
             }
         }
-        occurrences.of(target)
+        occurrences.periods(&occurrences.coverage(target))
     }
 
     /// Returns the occurrences that [`Occurrences::revised_at`] needs for `period`. They include the
@@ -158,11 +163,11 @@ impl<'c> Occurrences<'c> {
         self.windows.push((known, spans));
     }
 
-    /// Returns the maintenance periods that apply to `target`, in the order in which their windows
-    /// were added.
-    pub fn of(&self, target: &CatalogueTarget) -> Vec<MaintenancePeriod> {
+    /// Returns the maintenance periods of a target with this `coverage`, in the order in which their
+    /// windows were added.
+    pub fn periods(&self, coverage: &Coverage) -> Vec<MaintenancePeriod> {
         let mut periods = Vec::new();
-        self.visit(target, |known, span| {
+        self.visit(coverage, |known, span| {
             let window = Arc::clone(&known.window);
             let entered = known.listed.from;
             push_period(&mut periods, MaintenancePeriod { span, entered, window });
@@ -170,8 +175,18 @@ impl<'c> Occurrences<'c> {
         periods
     }
 
-    /// Calls `visit` with each window that applies to `target`, and each period in which it does.
-    fn visit(&self, target: &CatalogueTarget, mut visit: impl FnMut(&'c ListedWindow, Span)) {
+    /// Calls `visit` with each window in `coverage`, and each period in which it applies.
+    fn visit(&self, coverage: &Coverage, mut visit: impl FnMut(&'c ListedWindow, Span)) {
+        for &(index, covered) in &coverage.0 {
+            let (known, spans) = &self.windows[index];
+            for span in spans.iter().filter_map(|span| span.overlap(covered)) {
+                visit(known, span);
+            }
+        }
+    }
+
+    /// Returns which windows apply to `target`, and when.
+    pub fn coverage(&self, target: &CatalogueTarget) -> Coverage {
         let mut candidates = self.with_wildcards.clone();
         for state in target.versions.iter().map(|version| &version.state) {
             for name in state.traits.group.iter().chain([&state.name]) {
@@ -181,16 +196,17 @@ impl<'c> Occurrences<'c> {
         candidates.sort_unstable();
         candidates.dedup();
 
-        for (known, spans) in candidates.into_iter().map(|index| &self.windows[index]) {
+        let mut coverage = Vec::new();
+        for index in candidates {
+            let (known, spans) = &self.windows[index];
             let extent = Span { from: spans[0].from, until: spans[spans.len() - 1].until };
-            for (era, version) in target.eras() {
-                let Some(era) = era.overlap(extent) else { continue };
-                let Some(covered) = covered_part(known, target, version, era) else { continue };
-                for span in spans.iter().filter_map(|span| span.overlap(covered)) {
-                    visit(known, span);
-                }
-            }
+            let parts = target.eras().filter_map(|(era, version)| {
+                covered_part(known, target, version, era.overlap(extent)?)
+            });
+            // Adjacent parts are joined, so that an edit of another key makes no difference.
+            coverage.extend(Spans::from_iter(parts).iter().map(|covered| (index, covered)));
         }
+        Coverage(coverage)
     }
 
     /// Returns the times, from `since` on, at which an edit changed how much of `periods` was
@@ -202,7 +218,7 @@ impl<'c> Occurrences<'c> {
         since: Wall,
     ) -> Vec<Wall> {
         let mut applied = Vec::new();
-        self.visit(target, |known, span| {
+        self.visit(&self.coverage(target), |known, span| {
             applied.extend(periods.within(span).map(|span| (known, span)));
         });
         let covered_as_of = |at: Wall, only_excluded: bool| {

@@ -1,12 +1,13 @@
 //! The scope of a history query: its time window, and the rules and maintenance of each target.
 
-use std::collections::BTreeSet;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
 use super::line_stats::ChartSize;
 use crate::base::error::{Error, Result};
-use crate::fleet::{Catalogue, CatalogueTarget, Fleet, MaintenancePeriod, Occurrences, Selection};
+use crate::fleet::{Catalogue, CatalogueTarget, Fleet, MaintenancePeriod, Selection};
 use crate::manager::evaluate::record_router::host_id;
 use crate::manager::evaluate::row_driver::RowRef;
 use crate::manager::silences::EXCLUDED_MAX;
@@ -59,13 +60,15 @@ pub struct Scope {
     pub(super) archiving: Option<Id>,
 }
 
+/// What a query needs to know about a target. Targets with the same windows share their periods.
+#[derive(Clone)]
 pub struct ScopeTarget {
     /// A number that identifies the target's host, from [`host_id`].
     pub host: u64,
     /// The maintenance periods within the window, in the order in which they were added.
-    pub maintenance: Vec<MaintenancePeriod>,
+    pub maintenance: Arc<[MaintenancePeriod]>,
     /// The maintenance periods that are excluded from the uptime calculation.
-    pub excluded: Spans,
+    pub excluded: Arc<Spans>,
 }
 
 impl Scope {
@@ -82,11 +85,20 @@ impl Scope {
         // Ask for one more than the limit, so that exceeding the limit can be detected.
         let occurrences = catalogue.occurrences(window, EXCLUDED_MAX + 1);
         let mut targets = ByName::default();
+        let mut by_coverage = BTreeMap::new();
         for target in catalogue.targets() {
-            if target.removed().is_none_or(|removed| removed > read.from) {
-                targets
-                    .insert(target.label.clone(), ScopeTarget::new(target, &occurrences, window)?);
+            if target.removed().is_some_and(|removed| removed <= read.from) {
+                continue;
             }
+            let host = host_id(target, window.until);
+            let scoped = match by_coverage.entry(occurrences.coverage(target)) {
+                Entry::Occupied(alike) => ScopeTarget { host, ..ScopeTarget::clone(alike.get()) },
+                Entry::Vacant(new) => {
+                    let first = ScopeTarget::new(target, host, occurrences.periods(new.key()))?;
+                    new.insert(first).clone()
+                }
+            };
+            targets.insert(target.label.clone(), scoped);
         }
         Ok(Scope { window, read, changes_max, targets, catalogue, ..Scope::default() })
     }
@@ -146,14 +158,13 @@ impl Scope {
 }
 
 impl ScopeTarget {
-    /// Collects the maintenance periods of `target` from `occurrences`. Fails if more than
-    /// `EXCLUDED_MAX` of these periods would have to be excluded from the uptime calculation.
+    /// Fails if more than `EXCLUDED_MAX` of the `maintenance` periods of `target`
+    /// would have to be excluded from the uptime calculation.
     fn new(
         target: &CatalogueTarget,
-        occurrences: &Occurrences<'_>,
-        window: Span,
+        host: u64,
+        maintenance: Vec<MaintenancePeriod>,
     ) -> Result<ScopeTarget> {
-        let maintenance = occurrences.of(target);
         let excluded = maintenance.iter().filter(|period| period.window.exclude);
         let excluded: Vec<Span> = excluded.map(|period| period.span).collect();
         if excluded.len() > EXCLUDED_MAX {
@@ -162,8 +173,11 @@ impl ScopeTarget {
                 target.label
             )));
         }
-        let host = host_id(target, window.until);
-        Ok(ScopeTarget { host, maintenance, excluded: Spans::new(excluded) })
+        Ok(ScopeTarget {
+            host,
+            maintenance: maintenance.into(),
+            excluded: Arc::new(Spans::new(excluded)),
+        })
     }
 }
 
@@ -198,4 +212,27 @@ pub(super) fn agents_of_site(fleet: &Fleet, agent: &Name) -> BTreeSet<Name> {
     // The built-in agent shows whether a disconnection was the fault of the manager's own line.
     let built_in = fleet.agents.iter().filter(|it| it.is_built_in()).map(|it| &it.name);
     built_in.chain([agent]).cloned().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fleet::{KeyRule, parse_fleet};
+
+    #[test]
+    fn only_targets_with_the_same_windows_share_their_periods() {
+        let text = r#"{"targets": ["a h:1", "b h:2", "db h:3"], "maintenance": [
+            {"targets": ["*"], "weekly": "daily 02:00-03:00", "zone": "UTC", "exclude": true},
+            {"targets": ["db"], "weekly": "daily 04:00-05:00", "zone": "UTC"}]}"#;
+        let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        let week = Span { from: Wall(700 * 86_400_000), until: Wall(707 * 86_400_000) };
+        let scope = Scope::new(week, &fleet, CHANGES_MAX).unwrap();
+        let [a, b, db] =
+            ["a", "b", "db"].map(|name| &scope.targets[&name.parse::<Name>().unwrap()]);
+        assert!(
+            Arc::ptr_eq(&a.maintenance, &b.maintenance) && Arc::ptr_eq(&a.excluded, &b.excluded)
+        );
+        assert_eq!([b.maintenance.len(), db.maintenance.len()], [7, 14]);
+        assert_eq!([b.excluded.total_ms(), db.excluded.total_ms()], [7 * 3_600_000; 2]);
+    }
 }
