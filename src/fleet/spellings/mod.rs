@@ -14,6 +14,9 @@ use crate::config::schema::{Entry, Keys, read_entries};
 use crate::config::unknown_keys::{meant_section, receiver};
 use crate::config::{TARGETS_MAX, synonyms};
 
+/// Maximum number of characters in the text from which a target's name and title are derived.
+const LABEL_LEN_MAX: usize = 1_000;
+
 /// Reads the top-level value of a fleet file.
 pub(super) fn read_fleet(cx: &mut ParseContext<'_, '_>) -> Fleet {
     let mut fleet = match cx.value.kind() {
@@ -103,9 +106,8 @@ pub(super) fn read_target(cx: &mut ParseContext<'_, '_>) -> FleetTarget {
 }
 
 fn read_target_keys(target: &mut FleetTarget, keys: &mut Keys<'_, '_>) {
-    let label = keys
-        .take(&["name"])
-        .and_then(|(_, mut cx)| cx.string("a name in quotes", |text| Ok(text.to_string())));
+    let label =
+        keys.take(&["name"]).and_then(|(_, mut cx)| cx.string("a name in quotes", parse_label));
     if !target.has_timing_key(keys) {
         if let Some((address, exchange)) = address::take_check(keys) {
             target.address = address.endpoint;
@@ -121,6 +123,13 @@ fn read_target_keys(target: &mut FleetTarget, keys: &mut Keys<'_, '_>) {
     }
     target.keys(keys);
     set_name(target, &label.unwrap_or_default(), keys);
+}
+
+fn parse_label(text: &str) -> Result<String, String> {
+    if text.chars().nth(LABEL_LEN_MAX).is_some() {
+        return Err(format!("expected a name of at most {LABEL_LEN_MAX} characters"));
+    }
+    Ok(text.to_string())
 }
 
 /// Names `target` as `add` would if the user called it `label`, which may be empty.

@@ -798,3 +798,13 @@ fn commands_refuse_a_password_that_looks_like_a_port() {
         assert_eq!(result.is_err_and(|error| !error.contains("1984")), is_refused, "{url}");
     }
 }
+
+#[test]
+fn a_name_may_be_a_long_sentence_but_not_a_document() {
+    for (len, is_valid) in [(1_000, true), (1_001, false), (8_000_000, false)] {
+        let text =
+            format!(r#"{{"targets": [{{"name": "{}", "address": "h:1"}}]}}"#, "ü".repeat(len));
+        let outcome = crate::fleet::parse_fleet(text.as_bytes(), KeyRule::Waived);
+        assert_eq!(outcome.is_ok(), is_valid, "{len}");
+    }
+}
