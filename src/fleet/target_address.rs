@@ -52,6 +52,10 @@ const SCHEMES: &[Scheme] = &[
     Scheme { name: "amqp", preset: None, port: 5672, tls_port: Some(5671) },
     Scheme { name: "mongodb", preset: None, port: 27017, tls_port: None },
     Scheme { name: "rdp", preset: None, port: 3389, tls_port: None },
+    Scheme { name: "vnc", preset: None, port: 5900, tls_port: None },
+    Scheme { name: "rtsp", preset: None, port: 554, tls_port: None },
+    Scheme { name: "smb", preset: None, port: 445, tls_port: None },
+    Scheme { name: "ipp", preset: None, port: 631, tls_port: None },
 ];
 
 /// The ports without a scheme of their own that start with TLS: DNS, SIP, syslog, IRC, and the usual
