@@ -60,6 +60,8 @@ impl Cost {
     pub const PROCESS: Cost = Cost([2, 1, 256, 0]);
     /// The buffers for a TLS session, a script or an HTTP response with a small body.
     pub const EXCHANGE: Cost = Cost([0, 0, 64, 0]);
+    /// One KiB of memory.
+    pub const KIB: Cost = Cost([0, 0, 1, 0]);
     /// One KiB of a large response body.
     pub const BODY_KIB: Cost = Cost([0, 0, 1, 1]);
 

@@ -63,7 +63,7 @@ fn send_echoes(request: ProbeRequest<'_>, mut requests: Requests) -> Result<Find
 
 /// Returns the demand of `count` requests that are pending at once.
 fn echoes(count: usize) -> Demand {
-    Demand { extra_echoes: u8::try_from(count - 1).unwrap_or(u8::MAX), body_kib: 0 }
+    Demand { extra_echoes: u8::try_from(count - 1).unwrap_or(u8::MAX), ..Demand::default() }
 }
 
 /// Removes the oldest request that has an outcome, and returns its index and that outcome.

@@ -261,7 +261,7 @@ fn deliver(
             .start_trusted_tls(&url.address.host.to_string())
             .map_err(|failure| failure.text)?;
     }
-    let mut response = exchange::send(&mut connection, request)
+    let mut response = exchange::send(&mut connection, request, None)
         .map_err(|error| describe_exchange_error(&error, timeout))?;
 
     let mut body = Vec::new();

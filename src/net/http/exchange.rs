@@ -77,13 +77,18 @@ pub enum ExchangeError {
     NotHttp(Vec<u8>),
 }
 
+/// Decides whether to read on, given how many bytes of a response's status line and headers have arrived.
+pub type HeadCheck<'c> = &'c dyn Fn(usize) -> io::Result<()>;
+
 /// Sends `request`, and reads the response up to the end of its status line.
 pub fn send<'c>(
     connection: &'c mut Connection,
     request: ClientRequest<'_>,
+    head_check: Option<HeadCheck<'c>>,
 ) -> Result<Response<ConnectionReader<'c>>, ExchangeError> {
     let sent = connection.send(&request.to_bytes());
-    let reader = ConnectionReader { connection, buffer: Vec::new(), consumed: 0 };
+    let reader =
+        ConnectionReader { connection, buffer: Vec::new(), consumed: 0, received: 0, head_check };
     // Try to read the response even if sending failed, because a server may reject a request and
     // close the connection before reading all of it. Its response or TLS alert is then more
     // informative than the send error.
@@ -183,12 +188,19 @@ pub struct ConnectionReader<'c> {
     pub connection: &'c mut Connection,
     buffer: Vec<u8>,
     consumed: usize,
+    received: usize,
+    /// The reader's owner removes this once it has the headers.
+    pub head_check: Option<HeadCheck<'c>>,
 }
 
 impl BufRead for ConnectionReader<'_> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         if self.consumed == self.buffer.len() {
+            if let Some(check) = self.head_check {
+                check(self.received)?;
+            }
             self.buffer = self.connection.receive()?;
+            self.received = self.received.saturating_add(self.buffer.len());
             self.consumed = 0;
         }
         Ok(&self.buffer[self.consumed..])

@@ -36,6 +36,12 @@ impl CookieJar {
         }
     }
 
+    /// Returns the total size of the cookies.
+    pub(super) fn bytes(&self) -> usize {
+        let size = |it: &Cookie| it.name.len() + it.value.len() + it.domain.len() + it.path.len();
+        self.0.iter().map(size).sum()
+    }
+
     /// Returns the `name=value` pairs to send to `url`.
     pub(super) fn pairs_for(&self, url: &HttpUrl) -> Vec<Vec<u8>> {
         let mut pairs = Vec::new();

@@ -14,9 +14,12 @@ mod cookies;
 mod navigation;
 mod unread_body;
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::allowance::Allowance;
+use super::schedule::Demand;
 use super::tcp::cert_default::is_website;
 use super::tcp::script_runner::{quoted, with_address};
 use super::tcp::{self, OpenConnection, io_failure};
@@ -37,6 +40,12 @@ use unread_body::{DRAIN_BYTES_MAX, UnreadBody};
 
 /// Maximum number of bytes to quote in an error message when the response is not HTTP.
 const EXCERPT_BYTES_MAX: usize = 40;
+/// Headers, cookies and a URL up to this size are covered by the cost of every HTTP probe.
+const SMALL_HEADS_BYTES_MAX: usize = 8 * 1024;
+/// How many copies of them exist at most, as when a request is put together.
+const HEAD_COPIES: usize = 4;
+/// The size of the largest headers with a full jar of cookies and a URL.
+const LARGE_HEADS_BYTES: usize = 1024 * 1024;
 
 /// Runs a scheduled probe, and closes its last connection gracefully.
 #[inline(never)]
@@ -150,8 +159,16 @@ impl<'a> Chain<'a> {
         }
         open.drain_limit = DRAIN_BYTES_MAX;
         open.connection.stream.deadline = self.deadline;
-        let response =
-            self.navigation.with_request(|request| exchange::send(&mut open.connection, request));
+        let allowance = self.request.allowance;
+        let kept_bytes = self.navigation.kept_bytes();
+        if let Err(text) = charge_heads(allowance, kept_bytes) {
+            return Next::Finish(Err(Failure { why: FailureKind::Local, text }));
+        }
+        let charge =
+            |received| charge_heads(allowance, kept_bytes + received).map_err(io::Error::other);
+        let response = self
+            .navigation
+            .with_request(|request| exchange::send(&mut open.connection, request, Some(&charge)));
         if matches!(response, Ok(_) | Err(ExchangeError::NotHttp(_))) {
             first_byte_us.get_or_insert_with(|| micros(clock::mono().since(began)));
         }
@@ -204,6 +221,7 @@ impl<'a> Chain<'a> {
     ) -> Result<(), ContentError> {
         let headers = self.check.needs_body().then(|| response.headers.clone());
         let mut body = response.body()?;
+        body.source_mut().head_check = None;
         if let Some(headers) = headers {
             content::examine(self.check, &headers, &mut body, self.request.allowance)?;
         }
@@ -361,6 +379,19 @@ impl<'a> Chain<'a> {
         };
         Failure { why, text }
     }
+}
+
+/// Takes the memory for this many `bytes` of headers, cookies and URLs from the budget.
+fn charge_heads(allowance: &Allowance, bytes: usize) -> Result<(), String> {
+    if bytes <= SMALL_HEADS_BYTES_MAX {
+        return Ok(());
+    }
+    allowance.require(head_demand(bytes), head_demand(bytes.max(LARGE_HEADS_BYTES)))
+}
+
+fn head_demand(bytes: usize) -> Demand {
+    let head_kib = u16::try_from(bytes.div_ceil(1024) * HEAD_COPIES).unwrap_or(u16::MAX);
+    Demand { head_kib, ..Demand::default() }
 }
 
 /// Decides how much to read of the body of `response`, besides what a content check needs.

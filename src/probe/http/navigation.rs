@@ -5,6 +5,8 @@
 //! *endpoint* that the probe connects to. The two differ if the target has a `server_name` or a
 //! `Host` header, for example to probe one server behind a load balancer.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
+
 use super::challenge::unsupported_scheme;
 use super::cookies::CookieJar;
 
@@ -53,15 +55,6 @@ words! {
     }
 }
 
-/// The properties that distinguish one request from another. They are used to detect redirect
-/// loops, in which the same request would be sent again and again.
-#[derive(PartialEq)]
-struct SentRequest {
-    url: HttpUrl,
-    is_rewritten: bool,
-    cookies: Vec<Vec<u8>>,
-}
-
 /// Tracks a probe's progress through a chain of HTTP redirects.
 pub(super) struct Navigation<'a> {
     target: &'a Target,
@@ -76,8 +69,8 @@ pub(super) struct Navigation<'a> {
     /// Whether a redirect has turned the request into a GET without a body.
     is_rewritten: bool,
     cookies: CookieJar,
-    /// The requests that were answered with a redirect.
-    history: Vec<SentRequest>,
+    /// The [fingerprints](Navigation::fingerprint) of the requests that were answered with a redirect.
+    history: Vec<u64>,
 }
 
 impl<'a> Navigation<'a> {
@@ -257,7 +250,7 @@ impl<'a> Navigation<'a> {
                 headers.push((name, value));
             }
         }
-        let cookies = cookies.join(&b"; "[..]);
+        let cookies = std::mem::take(&mut cookies).join(&b"; "[..]);
 
         let method = self.method();
         let body = match &self.check.request_body {
@@ -309,7 +302,7 @@ impl<'a> Navigation<'a> {
         now: Wall,
     ) -> Next {
         let from = self.url().clone();
-        self.history.push(self.sent_request());
+        self.history.push(self.fingerprint());
         for header in headers.values("set-cookie") {
             self.cookies.store(header, &from, now);
         }
@@ -359,7 +352,7 @@ impl<'a> Navigation<'a> {
 
         self.redirected = Some(url);
         // Allow one return to each page, because a filter may send its clients away and back.
-        let request = self.sent_request();
+        let request = self.fingerprint();
         let problem = if self.history.iter().filter(|sent| **sent == request).count() > 1 {
             "redirect loop".to_string()
         } else if self.history.len() > REDIRECTS_MAX {
@@ -378,10 +371,19 @@ impl<'a> Navigation<'a> {
             || (is_clients_own(address) && !is_clients_own(&self.target.address))
     }
 
-    fn sent_request(&self) -> SentRequest {
-        let url = self.url().clone();
-        let cookies = self.cookies.pairs_for(&url);
-        SentRequest { url, is_rewritten: self.is_rewritten, cookies }
+    /// Returns a hash of what distinguishes the current request from others, by which a loop is
+    /// recognised. The requests themselves could take a megabyte each.
+    fn fingerprint(&self) -> u64 {
+        let url = self.url();
+        let mut hasher = DefaultHasher::new();
+        (url.origin(), &url.target, self.is_rewritten).hash(&mut hasher);
+        self.cookies.pairs_for(url).hash(&mut hasher);
+        hasher.finish()
+    }
+
+    /// Returns the size of the cookies and the URL that servers have made this probe keep.
+    pub(super) fn kept_bytes(&self) -> usize {
+        self.cookies.bytes() + self.redirected.as_ref().map_or(0, |url| url.target.len())
     }
 
     /// Returns the result of the check when a redirect may not be followed. A strict check (one
@@ -423,6 +425,9 @@ impl<'a> Navigation<'a> {
             failure.text += &format!(", expected {expected}");
         } else if status == 401 {
             self.explain_challenge(&mut failure, headers);
+        } else if matches!(status, 403 | 404) && self.is_device && !self.is_strict() {
+            // A healthy device may answer so, but a site that has lost its files does too.
+            failure.text += &format!("; if that is normal here, set status={status}");
         }
         if matches!(status, 401 | 403) && self.withholds_secrets() {
             failure.text += "; credentials and secret headers aren't sent there, so check that URL";

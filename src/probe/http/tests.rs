@@ -64,6 +64,10 @@ fn site(mut stream: TcpStream) {
 
 /// Runs a probe on a network where `www.site.test` is at a forbidden address.
 fn probe(target: &Target) -> ProbeOutcome {
+    probe_with(target, &Allowance::of_test())
+}
+
+fn probe_with(target: &Target, allowance: &Allowance) -> ProbeOutcome {
     let resolver = Resolver::with(|name| match name {
         "site.test" => Ok(vec![[127, 0, 0, 1].into()]),
         "www.site.test" => Ok(vec![[127, 0, 0, 2].into()]),
@@ -73,7 +77,7 @@ fn probe(target: &Target) -> ProbeOutcome {
     let due = clock::mono();
     let request = ProbeRequest {
         resolver: &resolver,
-        allowance: &crate::probe::allowance::Allowance::of_test(),
+        allowance,
         heartbeats: &crate::probe::heartbeat::Inbox::new("".as_ref()),
         reach: &reach,
         target,
@@ -133,7 +137,13 @@ fn each_response_has_its_verdict_and_reason() {
         ("/go;to=/200", hello, "up"),
         ("/go;to=/502/", "", "mismatch: 502 Bad Gateway after a redirect to /502/"),
         ("/go;to=/502/", r#", "redirects": "none""#, "up"),
-        ("/go;to=403", "", "mismatch: 403 Forbidden after a redirect to /403"),
+        (
+            "/go;to=403",
+            "",
+            "mismatch: 403 Forbidden after a redirect to /403; if that is normal here, set status=403",
+        ),
+        ("/404", "", "mismatch: 404 Not Found; if that is normal here, set status=404"),
+        ("/404", hello, "mismatch: 404 Not Found"),
         ("/go;to=/401", r#", "user": "me""#, "mismatch: 401 Unauthorized after a redirect to /401"),
         (
             "/go;to=/200",
@@ -373,5 +383,46 @@ fn secrets_are_redacted_in_any_case_and_encoding() {
         ("/a%20b", "/a%20b"),
     ] {
         assert_eq!(check_of(&target).redact(text), expected);
+    }
+}
+
+#[test]
+fn large_headers_cookies_and_urls_count_towards_the_budget_but_a_body_does_not() {
+    let port = serve(|mut stream| {
+        let mut head = Vec::new();
+        let mut byte = [0];
+        while !head.ends_with(b"\r\n\r\n") && stream.read_exact(&mut byte).is_ok() {
+            head.push(byte[0]);
+        }
+        let head = String::from_utf8(head).unwrap();
+        let filler = "x".repeat(4_000);
+        let rest = match head.split(' ').nth(1).unwrap() {
+            "/headers" => format!("200 OK\r\n{}\r\n", format!("X: {filler}\r\n").repeat(50)),
+            "/url" => format!("302 Found\r\nLocation: /?{}\r\n\r\n", filler.repeat(25)),
+            "/body" => format!("200 OK\r\nContent-Length: 200000\r\n\r\n{}", filler.repeat(50)),
+            // Each redirect is small, and adds one cookie.
+            "/cookies" if head.len() < 100_000 => {
+                format!(
+                    "302 Found\r\nLocation: /cookies\r\nSet-Cookie: c{}={filler}\r\n\r\n",
+                    head.len()
+                )
+            }
+            _ => "200 OK\r\n\r\n".to_string(),
+        };
+        let _ = stream.write_all(format!("HTTP/1.1 {rest}").as_bytes());
+    });
+    for (path, options, kib) in [
+        ("/", "", 0..=0),
+        ("/body", r#", "body_absent": "y""#, 0..=0),
+        ("/headers", "", 500..=800),
+        ("/url", "", 350..=400),
+        ("/cookies", "", 350..=450),
+    ] {
+        let options = format!(r#""path": "{path}"{options}"#);
+        let target =
+            target(&format!("site.test:{port}"), r#""interval": "1m", "timeout": "1m","#, &options);
+        let allowance = Allowance::of_test();
+        assert_eq!(describe(probe_with(&target, &allowance)), "up", "{path}");
+        assert!(kib.contains(&allowance.needed().head_kib), "{path}: {:?}", allowance.needed());
     }
 }

@@ -19,12 +19,15 @@ pub struct Demand {
     pub extra_echoes: u8,
     /// The size of the buffer for a large response body.
     pub body_kib: u16,
+    /// The memory for large headers, cookies and URLs.
+    pub head_kib: u16,
 }
 
 impl Demand {
     pub fn cost(self) -> Cost {
         let echoes = Cost::PROCESS.times(self.extra_echoes.into());
-        echoes.plus(Cost::BODY_KIB.times(self.body_kib.into()))
+        let body = Cost::BODY_KIB.times(self.body_kib.into());
+        echoes.plus(body).plus(Cost::KIB.times(self.head_kib.into()))
     }
 
     /// Returns the least demand that covers both.
@@ -32,6 +35,7 @@ impl Demand {
         Demand {
             extra_echoes: self.extra_echoes.max(other.extra_echoes),
             body_kib: self.body_kib.max(other.body_kib),
+            head_kib: self.head_kib.max(other.head_kib),
         }
     }
 }
@@ -340,8 +344,8 @@ mod tests {
 
     #[test]
     fn an_abandoned_probe_starts_again_with_what_it_needs_and_is_not_counted_as_skipped() {
-        let echoes = Demand { extra_echoes: 2, body_kib: 0 };
-        let body = Demand { extra_echoes: 0, body_kib: 900 };
+        let echoes = Demand { extra_echoes: 2, ..Demand::default() };
+        let body = Demand { body_kib: 900, ..Demand::default() };
         for (demand, class) in [(echoes, Class::Confirming), (body, Class::Slow)] {
             let mut rig = Rig::new(&[('q', 1, QUICK)]);
             rig.now = rig.schedule.next_at().unwrap();

@@ -59,7 +59,10 @@ impl Drop for BodyBuffer<'_> {
 }
 
 fn demand(bytes: usize) -> Demand {
-    Demand { body_kib: u16::try_from(bytes.div_ceil(1024)).unwrap_or(u16::MAX), extra_echoes: 0 }
+    Demand {
+        body_kib: u16::try_from(bytes.div_ceil(1024)).unwrap_or(u16::MAX),
+        ..Demand::default()
+    }
 }
 
 #[cfg(test)]
