@@ -133,6 +133,12 @@ fn print_records(data: &Path) -> Result<()> {
 pub fn push_line(out: &mut String, agent: &Name, epoch: Epoch, line: &[u8]) {
     let text = String::from_utf8_lossy(line);
     let Some(fields) = text.get(1..text.len().saturating_sub(CHECKSUM_LEN)) else { return };
-    let fields = fields.replace(text::needs_escaping, " ");
-    out.push_str(&format!("{{\"agent\":\"{agent}\",\"epoch\":\"{epoch}\",{fields}}}\n"));
+    out.push_str(&format!("{{\"agent\":\"{agent}\",\"epoch\":\"{epoch}\","));
+    // Nearly all records are printable ASCII, and this test of that is vectorized.
+    if fields.bytes().fold(true, |is_plain, byte| is_plain & matches!(byte, b' '..=b'~')) {
+        out.push_str(fields);
+    } else {
+        out.push_str(&fields.replace(text::needs_escaping, " "));
+    }
+    out.push_str("}\n");
 }

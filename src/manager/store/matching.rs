@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::history::read_former_names;
 use super::replay;
 use crate::fleet::{AgentNames, Catalogue, Matcher, Probing};
-use crate::model::record::{Body, GapReason, Record};
+use crate::model::record::{Body, GapReason, Record, peek_result};
 use crate::model::{Epoch, Name, Wall};
 use crate::sys::journal::{Item, SegmentName, walk};
 
@@ -45,6 +45,16 @@ impl HistoryMatcher {
     pub fn update(&mut self, agent: &Name, catalogue: &Arc<Catalogue>) {
         if !self.matcher.is_for(agent, catalogue) {
             self.matcher.set_catalogue(catalogue, agent_names(&self.dir, agent, catalogue));
+        }
+    }
+
+    /// Passes over the results from the sequence number `first` up to `next`, which are of targets that
+    /// the caller ignores. Otherwise they would look lost.
+    pub fn skip_results(&mut self, epoch: Epoch, first: u64, next: &Record) {
+        let seq = next.span().first - 1;
+        if first <= seq {
+            let body = Body::Summary { first, of: Vec::new() };
+            self.observe(epoch, &Record { seq, at: next.at, body }, next.at);
         }
     }
 
@@ -107,7 +117,7 @@ impl EarlierRecords {
         let mut has_lost_records = false;
         let walked = walk(dir, from_ref(segment), |item| {
             let record = match item {
-                Item::Line(span, line) if span.seq < self.before && !is_result(line) => {
+                Item::Line(span, line) if span.seq < self.before && peek_result(line).is_none() => {
                     Record::parse(line).ok()
                 }
                 Item::Hole(span) if span.first < self.before => None,
@@ -135,10 +145,4 @@ impl EarlierRecords {
             self.found.entry(name).or_insert(probing);
         }
     }
-}
-
-/// Returns whether a record line is a probe result, without parsing the JSON. Only results have
-/// `target` as their third key.
-fn is_result(line: &[u8]) -> bool {
-    line.split(|byte| *byte == b',').nth(2).is_some_and(|third| third.starts_with(b"\"target\":"))
 }

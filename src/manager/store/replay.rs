@@ -16,10 +16,11 @@ use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::history::read_agent_name;
 use crate::manager::store::run_log;
 use crate::model::maintenance::Span;
-use crate::model::record::{Body, Record};
+use crate::model::record::{Body, Record, SeqSpan};
 use crate::model::{Epoch, Id, Name, NameInterner, Wall};
 use crate::sys::journal::{
-    Item, SegmentName, first_line, last_line, list_segments, read_header, walk,
+    IgnoredTargets, Item, SegmentName, first_line, last_line, list_segments, read_header, walk,
+    walk_ignoring,
 };
 use crate::sys::threads::STACK_BYTES;
 use crate::sys::{cancellation, files};
@@ -122,7 +123,7 @@ fn read_batches<'s>(
         // once. A reused batch is still in the consumer's CPU cache, so writing single records to
         // it would stall on every cache line.
         let mut parsed = Vec::new();
-        let outcome = lines_within(dir, clocks, period, |epoch, line| {
+        let outcome = lines_within(dir, clocks, period, None, |epoch, _, line| {
             if !is_wanted {
                 return;
             }
@@ -160,22 +161,26 @@ fn read_batches<'s>(
 
 /// Like [`replay`], but passes each record to the callback as an unparsed line, after verifying its
 /// checksum.
+#[cfg(test)]
 pub(crate) fn lines(
     dir: &Path,
     clocks: &Clocks,
     since: Wall,
-    each: impl FnMut(Epoch, &[u8]),
+    mut each: impl FnMut(Epoch, &[u8]),
 ) -> Result<()> {
-    lines_within(dir, clocks, Span::starting_at(since), each)
+    lines_within(dir, clocks, Span::starting_at(since), None, |epoch, _, line| each(epoch, line))
 }
 
 /// Calls `each` with the unparsed line of every record in the segments that may overlap `period`,
 /// oldest run first. Only whole segments are skipped, so some records may lie outside `period`.
-fn lines_within(
+///
+/// See [`walk_ignoring`] for `ignored`, and for the range of sequence numbers that comes with a line.
+pub(crate) fn lines_within(
     dir: &Path,
     clocks: &Clocks,
     period: Span,
-    mut each: impl FnMut(Epoch, &[u8]),
+    ignored: Option<&IgnoredTargets>,
+    mut each: impl FnMut(Epoch, SeqSpan, &[u8]),
 ) -> Result<()> {
     // Sort the epochs by rank and start time. Their numbers reflect the order in which they reached
     // the manager, which may differ from the order in which they ran. An epoch that begins with a gap
@@ -198,9 +203,9 @@ fn lines_within(
         let epoch = segments[0].epoch;
         let end = segments_left.min(segments.len());
         segments_left -= end;
-        walk(dir, &segments[first.min(end)..end], |item| {
-            if let Item::Line(_, line) = item {
-                each(epoch, line);
+        walk_ignoring(dir, &segments[first.min(end)..end], ignored, |item| {
+            if let Item::Line(numbers, line) = item {
+                each(epoch, numbers, line);
             }
         })?;
     }
@@ -380,7 +385,7 @@ pub(in crate::manager) mod tests {
 
     use super::*;
     use crate::model::Sample;
-    use crate::model::record::{Body, GapReason, SeqSpan};
+    use crate::model::record::GapReason;
     use crate::sys::clock::simulated as time;
     use crate::sys::journal::Walked;
     use made::{NOW, ONE_SEGMENT, ago, ended, epoch, files, name, resumed};

@@ -39,6 +39,15 @@ pub(super) fn read(line: &[u8], parse_name: &mut NameParser<'_>) -> Option<Recor
     Some(Record { seq, at, body: Body::Result(sample) })
 }
 
+/// Returns the sequence number and the target's name if `line` begins like a result. The line may
+/// still be damaged.
+pub fn peek_result(line: &[u8]) -> Option<(u64, &[u8])> {
+    let rest = &mut line.strip_prefix(b"{")?;
+    let seq = number(rest, br#""seq":"#, SEQ_MAX)?;
+    number(rest, br#""at":"#, Wall::LAST.0)?;
+    Some((seq, text(rest, br#""target":""#)?))
+}
+
 /// Consumes `key`, a string value and a comma, and returns the value. Escape sequences are not
 /// decoded, so the caller must reject a value that contains any.
 fn text<'l, const N: usize>(rest: &mut &'l [u8], key: &[u8; N]) -> Option<&'l [u8]> {

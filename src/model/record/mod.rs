@@ -30,6 +30,7 @@ use crate::model::{
     TEXT_LEN_MAX, Tls, Wall, millis,
 };
 
+pub(crate) use fast_parse::peek_result;
 pub(crate) use limits::*;
 pub(crate) use summary::{ReconstructedResults, TargetSummary};
 

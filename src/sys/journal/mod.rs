@@ -21,8 +21,8 @@ pub(crate) use index::{
 };
 pub use segment::SegmentHeader;
 pub(crate) use segment::first_line;
-pub(crate) use segment::{Item, Scanner, Totals, gap_line, last_line, read_header};
-pub(crate) use walk::{DamagedLines, Walked, walk};
+pub(crate) use segment::{IgnoredTargets, Item, Scanner, Totals, gap_line, last_line, read_header};
+pub(crate) use walk::{DamagedLines, Walked, walk, walk_ignoring};
 
 #[cfg(test)]
 mod tests;

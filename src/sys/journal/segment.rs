@@ -1,13 +1,16 @@
 //! Segment files: their names, their header line and a scanner for their records.
 
+use std::collections::HashSet;
+use std::hash::BuildHasherDefault;
 use std::io::{ErrorKind, Seek, SeekFrom};
 use std::ops::ControlFlow;
 use std::path::Path;
+use std::sync::Arc;
 
 use crate::base::error::{Context, Error, Result};
 use crate::base::json::{self, Field, object_fields};
 use crate::model::record::{self, Body, GapReason, LINE_BYTES_MAX, SeqSpan};
-use crate::model::{Epoch, Id, Wall};
+use crate::model::{Epoch, Id, QuickHash, Wall};
 use crate::sys::files::disk::{self, File};
 use crate::sys::line_reader::{LineEnd, LineReader};
 
@@ -160,6 +163,10 @@ pub enum Item<'a> {
     End,
 }
 
+/// The names of the targets whose results a reader ignores. Passing over a line is several times as
+/// fast as verifying it.
+pub type IgnoredTargets = Arc<HashSet<Box<[u8]>, BuildHasherDefault<QuickHash>>>;
+
 /// Reads a segment's records in order, skipping duplicates.
 #[derive(Debug)]
 pub struct Scanner {
@@ -176,6 +183,7 @@ pub struct Scanner {
     pub repeated: u64,
     /// Whether the file ended in the middle of a line.
     pub torn: bool,
+    pub(super) ignored: Option<IgnoredTargets>,
 }
 
 impl Scanner {
@@ -189,6 +197,7 @@ impl Scanner {
             damaged: 0,
             repeated: 0,
             torn: false,
+            ignored: None,
         })
     }
 
@@ -262,7 +271,7 @@ impl Scanner {
     }
 
     /// Advances to the next line, and returns its range of sequence numbers. Skips damaged lines,
-    /// and lines that only repeat earlier records. Returns `None` at the end of the file.
+    /// ignored results, and lines that only repeat earlier records. Returns `None` at the end of the file.
     fn advance(&mut self) -> Result<Option<SeqSpan>> {
         loop {
             match self.reader.read_line() {
@@ -279,6 +288,15 @@ impl Scanner {
                 Err(error) => return Err(error).context(|| "read segment"),
             }
             let line = self.reader.line();
+            // The number hasn't been verified, so trust only the expected one.
+            if let Some(ignored) = &self.ignored
+                && let Some((seq, target)) = record::peek_result(line)
+                && seq == self.next
+                && ignored.contains(target)
+            {
+                self.next += 1;
+                continue;
+            }
             match record::span(line) {
                 Ok(span) if span.seq < self.next => self.repeated += span.count(),
                 Ok(span) => {

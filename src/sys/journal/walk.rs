@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use super::index::SegmentName;
-use super::segment::{Item, Scanner};
+use super::segment::{IgnoredTargets, Item, Scanner};
 use crate::base::error::Result;
 use crate::model::record::SeqSpan;
 use crate::sys::files;
@@ -38,23 +38,33 @@ pub struct Walked {
 ///
 /// Each line is passed with the range of sequence numbers that it covers, minus any that an earlier
 /// call already covered.
-pub fn walk(
+pub fn walk(dir: &Path, segments: &[SegmentName], each: impl FnMut(Item<'_>)) -> Result<Walked> {
+    walk_ignoring(dir, segments, None, each)
+}
+
+/// Like [`walk`], but passes over results of the `ignored` targets. The range of a line then begins with
+/// those that directly precede it.
+pub fn walk_ignoring(
     dir: &Path,
     segments: &[SegmentName],
+    ignored: Option<&IgnoredTargets>,
     mut each: impl FnMut(Item<'_>),
 ) -> Result<Walked> {
     let next = segments.first().map_or(1, |s| s.first);
     let mut walked = Walked { next, ..Walked::default() };
+    // This is ahead of `walked.next` if a segment ends with ignored results.
+    let mut expected = next;
     for segment in segments {
-        if walked.next < segment.first {
-            each(Item::Hole(SeqSpan { first: walked.next, seq: segment.first - 1 }));
+        if expected < segment.first {
+            each(Item::Hole(SeqSpan { first: expected, seq: segment.first - 1 }));
             walked.next = segment.first;
+            expected = segment.first;
         }
         // After a failed fsync, a segment may repeat the last records of the previous one. This is
         // expected, so don't count those records as duplicates.
         let overlap = walked.next.saturating_sub(segment.first);
         let path = dir.join(&segment.name);
-        let mut scanner = match Scanner::open(&path, walked.next) {
+        let mut scanner = match Scanner::open(&path, walked.next.max(segment.first)) {
             Err(_) if !files::exists(&path) => {
                 walked.vanished = true;
                 continue;
@@ -62,11 +72,13 @@ pub fn walk(
             opened => opened?,
         };
         scanner.reader = scanner.reader.with_large_buffer();
+        scanner.ignored = ignored.cloned();
         scanner.for_each(|span, line| {
-            let unseen = SeqSpan { first: span.first.max(walked.next), ..span };
+            let unseen = SeqSpan { first: walked.next, ..span };
             each(line.map_or(Item::Hole(span), |line| Item::Line(unseen, line)));
             walked.next = span.seq + 1;
         })?;
+        expected = expected.max(scanner.next);
         walked.repeated += scanner.repeated.saturating_sub(overlap);
         if scanner.damaged > 0 {
             walked.damage.push(DamagedLines { path, lines: scanner.damaged });
