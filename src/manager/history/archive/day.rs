@@ -41,6 +41,9 @@ pub struct Header {
     /// Where a replay of the following time has to start. That is before any pause in the records, or
     /// poor period of the line, that lasts beyond the day.
     pub resume_at: Wall,
+    /// The end of the *margin*: the time after the day that a report on it reads too. The timelines of the
+    /// site and the rows include it, and stand in for the next day until that is archived.
+    pub margin_until: Option<Wall>,
     pub sources: Sources,
 }
 
@@ -62,11 +65,16 @@ struct RowKey {
 }
 
 object_fields!(RowKey: id);
-object_fields!(Header: agent, span, is_first or false, resume_at, sources as inline);
+object_fields!(Header: agent, span, is_first or false, resume_at, margin_until, sources as inline);
 object_fields!(DaySite: past as inline, quality);
 object_fields!(Trailer: format, rows);
 
 impl Header {
+    /// Returns the day together with its margin.
+    pub fn with_margin(&self) -> Span {
+        Span { until: self.margin_until.unwrap_or_default().max(self.span.until), ..self.span }
+    }
+
     /// Reads only the header of a day. Returns `None` if it is missing or unusable.
     pub fn read_file(dir: &ArchiveDir, day: Day) -> Option<Header> {
         parse_line(&dir.header_line(day)?)

@@ -88,6 +88,16 @@ impl DayRow {
         self.scheduled.is_empty() && self.figures.is_none()
     }
 
+    /// Ends the timeline at `end`, so that it has no margin.
+    pub fn truncate(&mut self, end: Wall) {
+        self.scheduled.retain(|span| span.from < end);
+        if let Some(last) = self.scheduled.last_mut() {
+            last.until = last.until.min(end);
+        }
+        self.changes.0.retain(|(at, _)| *at < end);
+        self.last_failures.retain(|at| *at < end);
+    }
+
     /// Removes all that stems from the time for which `remove --with-data` has hidden the row's `target`.
     pub fn erase_forgotten(&mut self, target: &CatalogueTarget, day: Span) {
         let kept = target.forgotten().complement();

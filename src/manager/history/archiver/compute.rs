@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::Pass;
+use super::{DAY, Pass};
 use crate::base::error::{Error, Result};
 use crate::manager::evaluate::site::SiteTimeline;
 use crate::manager::history::archive::day::{ArchivedDay, DaySite, Header};
@@ -87,14 +87,18 @@ impl Pass<'_> {
         let Some(mut replay) = window.take_replay(agent, id) else { return Ok(None) };
         whole.addresses = replay.addresses();
         whole.has_line = replay.has_line_evidence();
+        // A longer margin would be repeated in many days.
+        let margin_until = Some(now).filter(|until| until.since(span.until) < DAY);
+        let header =
+            Header { agent: agent.clone(), span, is_first, resume_at, margin_until, sources };
         let mut past = ArchivedSite::default();
-        past.append(whole, &Spans::new(vec![span]));
+        past.append(whole, &Spans::new(vec![header.with_margin()]));
         past.erase_addresses(evidence.catalogue.agent_forgotten_until(agent).unwrap_or_default());
         let quality = replay.line.samples.take().unwrap_or_default().condensed(&edges);
         Ok(Some(ArchivedDay {
-            header: Header { agent: agent.clone(), span, is_first, resume_at, sources },
             site: DaySite { past, quality },
-            rows: replay.into_day_rows(&window.scope, span),
+            rows: replay.into_day_rows(&window.scope, &header),
+            header,
         }))
     }
 }

@@ -9,6 +9,7 @@ use crate::manager::history::window::reading::histories;
 use crate::manager::store::archive::{ArchiveDir, ArchiveStore, Day};
 use crate::manager::store::run_log;
 use crate::model::Wall;
+use crate::model::maintenance::Span;
 
 pub(super) fn erase_forgotten(
     data: &Path,
@@ -56,11 +57,12 @@ fn erase_in_day(
     };
     let mut is_affected = is_site_forgotten;
     archived.site.past.erase_addresses(forgotten_until);
+    let span = Span { from: day.span().from, ..archived.header.with_margin() };
     archived.rows.retain_mut(|row| {
         let target = row.find_target(catalogue, day.span());
         let Some(target) = target.filter(|it| !it.forgotten().is_empty()) else { return true };
         is_affected = true;
-        row.erase_forgotten(target, day.span());
+        row.erase_forgotten(target, span);
         !row.is_empty()
     });
     let changed = is_affected.then(|| archived.text()).filter(|after| *after != before);

@@ -217,9 +217,12 @@ impl<'d> StoredHistory<'d> {
         now: Wall,
     ) -> Result<()> {
         let Header { span, ref sources, .. } = day.header;
-        let valid = sources.valid_part(span, evidence);
+        let mut valid = sources.valid_part(span, evidence);
         if valid.is_empty() {
             return Ok(());
+        }
+        if valid.covers(span) && self.can_use_margin(&day.header, scope, evidence) {
+            valid.insert(day.header.with_margin());
         }
         // While the records last, they give finer figures for a part of a day.
         let cut = span.overlap(scope.window).filter(|part| *part != span);
@@ -242,6 +245,26 @@ impl<'d> StoredHistory<'d> {
         self.replay(&mut counter, scope, Span { from, ..period }, now, &mut |_, _, _| {})?;
         past.take_statistics(&mut counter, scope);
         Ok(())
+    }
+
+    /// Returns whether the margin of a day has all that `scope` needs of the following time, so that none
+    /// of that has to be replayed.
+    fn can_use_margin(
+        &self,
+        header: &Header,
+        scope: &Scope,
+        evidence: &HistoryEvidence<'_>,
+    ) -> bool {
+        let Header { span, sources, .. } = header;
+        let extended = header.with_margin();
+        scope.archiving.is_none()
+            && self.days.last() == Some(&Day::of(span.from))
+            && scope.window.until <= span.until
+            && span.until < scope.read.until
+            && scope.read.until <= extended.until
+            // The sources end with the first run after the day, and say nothing about later ones.
+            && sources.continues_after(extended)
+            && sources.valid_part(extended, evidence).covers(extended)
     }
 
     /// Returns the time from which there are records after the positions in [`Scope::counted`].

@@ -1,5 +1,6 @@
 //! Compares reports from the records with those from the archive.
 
+mod margin;
 mod own_address;
 mod readers;
 mod reading;
@@ -428,7 +429,8 @@ fn forgetting_a_group_erases_its_part_of_a_day_and_leaves_the_next_groups_report
     let day = ArchivedDay::read(&ArchiveDir::new(data.path(), Id(1)), Day::of(Wall(START)));
     let till =
         day.unwrap().unwrap().rows.into_iter().find(|row| row.target == name("till")).unwrap();
-    assert_eq!((till.group, till.scheduled), (Some(name("bolt")), vec![hours(12, 24)]));
+    // The last hour is the day's margin.
+    assert_eq!((till.group, till.scheduled), (Some(name("bolt")), vec![hours(12, 25)]));
     assert_eq!(till.figures.unwrap().total().unwrap().counts.probes, 144);
 
     data.fleet = Arc::new(Fleet { catalogue: Arc::new(catalogue), ..Fleet::clone(&data.fleet) });

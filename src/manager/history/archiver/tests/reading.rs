@@ -8,7 +8,7 @@ use crate::model::Epoch;
 use crate::model::stats::Spans;
 
 /// Returns the time of the records of `cellar` that the reader passes on for `scope`.
-fn replayed(data: &Data, scope: &Scope, now: Wall) -> Option<Span> {
+pub fn replayed(data: &Data, scope: &Scope, now: Wall) -> Option<Span> {
     let cellar = name("cellar");
     let history = StoredHistory::open(data.path(), &cellar, Id(2)).unwrap();
     let mut times: Option<Span> = None;
@@ -24,7 +24,7 @@ fn window(data: &Data, scope: Scope) -> HistoryWindow<ProbeCounts> {
     HistoryWindow::evaluate(data.path(), &data.fleet, scope).unwrap()
 }
 
-fn exact(data: &Data, period: Span) -> Scope {
+pub fn exact(data: &Data, period: Span) -> Scope {
     Scope::exact(period, &data.fleet, END).unwrap()
 }
 

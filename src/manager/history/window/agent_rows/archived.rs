@@ -8,7 +8,7 @@ use crate::fleet::CatalogueTarget;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::row::RowTimeline;
 use crate::manager::evaluate::timeline::{keep_latest, periods_in};
-use crate::manager::history::archive::day::ArchivedDay;
+use crate::manager::history::archive::day::{ArchivedDay, Header};
 use crate::manager::history::archive::figures::{Figures, Slice};
 use crate::manager::history::archive::row::{CheckIn, DayRow, PackedChanges};
 use crate::manager::history::scope::Scope;
@@ -21,7 +21,8 @@ use crate::model::{ByName, Failure, Wall};
 type CausesByTarget = ByName<Vec<(Wall, Failure)>>;
 
 impl<C: Statistics> AgentReplay<C> {
-    /// Adds the `valid` part of the next archived day, and the statistics of its `counted` part.
+    /// Adds the `valid` part of the next archived day, which may include its margin, and the statistics of
+    /// its `counted` part.
     pub fn add_day(
         &mut self,
         scope: &Scope,
@@ -40,7 +41,12 @@ impl<C: Statistics> AgentReplay<C> {
             self.line.add_archived(*period, quality, scope.window, now);
         }
 
+        let end = valid.iter().map(|part| part.until).fold(span.until, Wall::max);
         for mut stored in day.rows {
+            stored.truncate(end);
+            if stored.is_empty() {
+                continue;
+            }
             let Some(target) = stored.find_target(&scope.catalogue, span) else {
                 self.orphaned.extend(span.overlap(scope.window).map(|_| stored.group));
                 continue;
@@ -138,13 +144,13 @@ impl<C: Statistics> AgentReplay<C> {
         }
     }
 
-    /// Returns the rows for the archive, which cover `span`.
-    pub fn into_day_rows(self, scope: &Scope, span: Span) -> Vec<DayRow> {
+    /// Returns the rows for the archive, for the day with this `header`.
+    pub fn into_day_rows(self, scope: &Scope, header: &Header) -> Vec<DayRow> {
         let mut rows = Vec::new();
         for (label, row) in self.rows {
             let Some(target) = scope.catalogue.get(&label) else { continue };
-            let mut row = row.into_day_row(scope, target, span);
-            row.erase_forgotten(target, span);
+            let mut row = row.into_day_row(scope, target, header);
+            row.erase_forgotten(target, header.with_margin());
             rows.push(row);
         }
         rows.retain(|row| !row.is_empty());
@@ -206,7 +212,8 @@ impl<C: Statistics> HistoricalRow<C> {
         }
     }
 
-    fn into_day_row(mut self, scope: &Scope, target: &CatalogueTarget, span: Span) -> DayRow {
+    fn into_day_row(mut self, scope: &Scope, target: &CatalogueTarget, header: &Header) -> DayRow {
+        let span = header.with_margin();
         let mut timeline = self.timeline(scope.read.until).restricted_to(&Spans::new(vec![span]));
         timeline.last_failures.retain(|at| span.contains(*at));
         let own_address =
@@ -215,12 +222,12 @@ impl<C: Statistics> HistoricalRow<C> {
             .changes
             .iter()
             .find(|(_, state)| state.is_responding().is_some())
-            .is_some_and(|(_, state)| *state == State::Down);
+            .is_some_and(|(at, state)| *state == State::Down && header.span.contains(*at));
         let earlier =
             self.causes.iter().map(|(at, _)| *at).filter(|at| began_down && *at < span.from).max();
         self.causes.retain(|(at, _)| span.contains(*at) || Some(*at) == earlier);
         self.traces.retain(|trace| span.contains(trace.at));
-        self.check_ins.retain(|(_, run)| span.contains(run.at));
+        self.check_ins.retain(|(_, run)| header.span.contains(run.at));
         let mut recorder = self.recorder.unwrap_or_default();
         recorder.end_slice();
         let (name, group) = target.name_and_group_at(span.from);
