@@ -22,7 +22,8 @@ impl Catalogue {
     pub(super) fn build(mut entries: Vec<Entry>, now: Wall) -> Catalogue {
         let mut catalogue = Catalogue::default();
         let first_stamp = entries.first().map(|entry| entry.stamp);
-        for (entry, at) in entries.iter().zip(dates(&entries, now)) {
+        let dates = dates(&entries, now);
+        for (entry, &at) in entries.iter().zip(&dates) {
             // The settings before the first recorded edit of the fleet are unknown, so assume that
             // the settings in that edit have applied since time zero.
             let settings_from = if Some(entry.stamp) == first_stamp { Wall(0) } else { at };
@@ -39,6 +40,7 @@ impl Catalogue {
         };
         entries.shrink_to_fit();
         catalogue.entries = entries;
+        catalogue.dates = dates;
         catalogue.index_names();
         catalogue.derive_rules();
         catalogue.mark_corrected_windows();

@@ -242,6 +242,15 @@ impl Matcher {
         self.find(name, at).target()
     }
 
+    /// Returns the first time after `at` at which the fleet was edited or the agent renamed. Until then, a
+    /// name stands for the same target, with the same settings.
+    pub fn next_edit(&self, at: Wall) -> Wall {
+        let dates = &self.catalogue.dates;
+        let edit = dates.get(dates.partition_point(|date| *date <= at)).copied();
+        let renames = self.agent.iter().map(|(span, _)| span.until).filter(|until| *until > at);
+        renames.fold(edit.unwrap_or(Wall::ONGOING), Wall::min)
+    }
+
     /// Like [`Matcher::target`], but for a result whose address is known.
     pub fn target_at(&self, name: &Name, address: &HostPort, at: Wall) -> Option<&CatalogueTarget> {
         let probing = Probing { address: address.clone(), since: self.since(name, address) };

@@ -61,6 +61,8 @@ type Dated<T> = Vec<(Wall, T)>;
 pub struct Catalogue {
     /// The entries as stored on disk, oldest first. All other fields are derived from them.
     entries: Vec<Entry>,
+    /// The time at which each entry took effect. These times never decrease.
+    dates: Vec<Wall>,
     /// When the catalogue began to record which agents probe each target. Earlier entries were
     /// migrated from an older release.
     started: Option<Wall>,

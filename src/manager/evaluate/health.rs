@@ -130,6 +130,21 @@ impl Health {
         }
     }
 
+    /// A shortcut for [`Health::apply`], for a success that lost no packet. Returns false, and does nothing,
+    /// unless the result merely confirms the state.
+    pub fn try_confirm(&mut self, rules: &Rules, at: Wall, us: u64, packets: Packets) -> bool {
+        let state = State::from_latency(Some(us), rules);
+        if self.loss.suspicion.is_some() || self.decided.is_none_or(|(known, _)| known != state) {
+            return false;
+        }
+        self.loss.record(packets);
+        self.recent.push_back((state, at));
+        while self.recent.len() > rules.down_after.max(rules.up_after) as usize {
+            self.recent.pop_front();
+        }
+        true
+    }
+
     fn is_down(&self) -> bool {
         matches!(self.decided, Some((State::Down, _)))
     }

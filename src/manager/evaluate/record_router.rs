@@ -28,8 +28,37 @@ use crate::probe::schedule::host_no;
 const BUFFERED_SUMMARIES_MAX: usize = 16;
 
 /// A callback for routed records. Its arguments are the agent-target pair, the time on the
-/// manager's clock, the record, and the full probe result if it is available.
-pub type Emit<'e, R> = dyn FnMut(R, Wall, RowRecord, Option<&Sample>) + 'e;
+/// manager's clock, the record, and its origin.
+pub type Emit<'e, R> = dyn FnMut(R, Wall, RowRecord, Origin<'_>) + 'e;
+
+/// What a routed record was made from.
+pub enum Origin<'r> {
+    /// The start or the end of probing.
+    Event,
+    Sample(&'r Sample),
+    /// A summary, which may have further results.
+    Summary(DueResults<'r>),
+}
+
+/// The results of a summary that are next to be emitted. A receiver may take them at once, which saves
+/// looking up the row for each.
+pub struct DueResults<'r> {
+    results: &'r mut Peekable<ReconstructedResults>,
+    pub(super) until: Wall,
+}
+
+impl DueResults<'_> {
+    /// Passes the time, the latency and the packets of each result to `accept`. The first that it refuses
+    /// is left to be emitted. No result shows a lost packet.
+    pub fn take_while(self, mut accept: impl FnMut(Wall, u64, Packets) -> bool) {
+        while let Some(&(at, us)) = self.results.peek()
+            && at < self.until
+            && accept(at, us, summarized_packets(us))
+        {
+            self.results.next();
+        }
+    }
+}
 
 /// Returns an identifier for the target's host at the time `at`. Returns 0 if the target's results
 /// say nothing about the agent's network, because its address is loopback or its port is expected
@@ -88,7 +117,7 @@ impl RecordRouter {
             let row_record = self.row_record(sample, at);
             let host = host_of(row);
             if !self.hold_back(sample, host, (at, row_record), &mut by_name(&find, emit)) {
-                emit(row, at, row_record, Some(sample));
+                emit(row, at, row_record, Origin::Sample(sample));
             }
             return false;
         }
@@ -111,11 +140,11 @@ impl RecordRouter {
             Body::Began { target, interval, resumed, .. } => {
                 self.catch_up(target, at, emit_by_name);
                 let row_record = RowRecord::Began { interval: *interval, resumed: *resumed };
-                emit_by_name(target, at, row_record, None);
+                emit_by_name(target, at, row_record, Origin::Event);
             }
             Body::Ended { target, .. } => {
                 self.catch_up(target, at, emit_by_name);
-                emit_by_name(target, at, RowRecord::Ended, None);
+                emit_by_name(target, at, RowRecord::Ended, Origin::Event);
             }
             // The agent's clock has changed, so flush all buffered results, whatever their
             // timestamps. Those timestamps were taken before the change.
@@ -203,7 +232,7 @@ impl RecordRouter {
         self.unanswered.settle(may_answer, now);
         for ((sample, at, row_record), network_worked) in self.unanswered.decided() {
             let row_record = if network_worked { row_record } else { RowRecord::Unknown };
-            emit(&sample.target, at, row_record, Some(&sample));
+            emit(&sample.target, at, row_record, Origin::Sample(&sample));
         }
     }
 
@@ -217,11 +246,10 @@ impl RecordRouter {
     ) {
         let waiting = self.summaries.entry(target.clone()).or_default();
         waiting.push_back(results.peekable());
-        if waiting.len() > BUFFERED_SUMMARIES_MAX {
-            let oldest = waiting.pop_front().into_iter().flatten();
-            for (at, us) in oldest {
-                emit(target, at, summarized_result(us), None);
-            }
+        if waiting.len() > BUFFERED_SUMMARIES_MAX
+            && let Some(mut oldest) = waiting.pop_front()
+        {
+            emit_summary(target, &mut oldest, Wall::ONGOING, emit);
         }
     }
 
@@ -232,11 +260,11 @@ impl RecordRouter {
             return;
         };
         while let Some(results) = waiting.front_mut() {
-            match results.next_if(|(at, _)| *at < end) {
-                Some((at, us)) => emit(target, at, summarized_result(us), None),
-                None if results.peek().is_none() => drop(waiting.pop_front()),
-                None => return,
+            emit_summary(target, results, end, emit);
+            if results.peek().is_some() {
+                return;
             }
+            waiting.pop_front();
         }
         self.summaries.remove(target);
     }
@@ -256,7 +284,7 @@ impl RecordRouter {
 }
 
 /// Like [`Emit`], but identifies the target by its name at the time of the record.
-type EmitByName<'e> = dyn FnMut(&Name, Wall, RowRecord, Option<&Sample>) + 'e;
+type EmitByName<'e> = dyn FnMut(&Name, Wall, RowRecord, Origin<'_>) + 'e;
 
 /// Wraps `emit` in a callback that takes a target name and looks the target up with `find`.
 ///
@@ -265,22 +293,33 @@ type EmitByName<'e> = dyn FnMut(&Name, Wall, RowRecord, Option<&Sample>) + 'e;
 fn by_name<R>(
     find: &impl Fn(&Name, Wall) -> Option<R>,
     emit: &mut Emit<'_, R>,
-) -> impl FnMut(&Name, Wall, RowRecord, Option<&Sample>) {
-    move |target, at, row_record, sample| {
+) -> impl FnMut(&Name, Wall, RowRecord, Origin<'_>) {
+    move |target, at, row_record, origin| {
         if let Some(row) = find(target, at) {
-            emit(row, at, row_record, sample);
+            emit(row, at, row_record, origin);
         }
     }
 }
 
-/// Returns the timeline input for one result that was reconstructed from a summary record.
+/// Emits the `results` of a summary that are older than `until`.
+fn emit_summary(
+    target: &Name,
+    results: &mut Peekable<ReconstructedResults>,
+    until: Wall,
+    emit: &mut EmitByName<'_>,
+) {
+    while let Some((at, us)) = results.next_if(|(at, _)| *at < until) {
+        let record =
+            RowRecord::Result { answered_us: Some(us), packets: Some(summarized_packets(us)) };
+        emit(target, at, record, Origin::Summary(DueResults { results, until }));
+    }
+}
+
+/// Returns the packets of a result that was reconstructed from a summary record.
 ///
 /// Summaries don't store the connect time, so the total latency, `us`, is used instead. It is
 /// capped just below one second, because a longer connect time would be counted as a lost SYN. The
 /// cap hides no real loss, because probes that took that long to connect are never summarized.
-fn summarized_result(us: u64) -> RowRecord {
-    RowRecord::Result {
-        answered_us: Some(us),
-        packets: Some(Measurement::Connected(us.min(999_999)).into()),
-    }
+fn summarized_packets(us: u64) -> Packets {
+    Measurement::Connected(us.min(999_999)).into()
 }

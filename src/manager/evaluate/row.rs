@@ -154,6 +154,21 @@ impl RowTimeline {
         }
     }
 
+    /// A shortcut for [`Self::apply_record`], for a success that lost no packet. Returns false, and does
+    /// nothing, unless the result is on time and merely confirms the state.
+    pub fn try_confirm(&mut self, at: Wall, us: u64, packets: Packets) -> bool {
+        let is_on_time =
+            self.scheduled_from.is_some() && self.last <= Some(at) && !self.is_overdue(at);
+        let shown = self.changes.last().map(|(_, state)| *state);
+        let is_confirmed = is_on_time
+            && shown == self.decided().map(|(state, _)| state)
+            && self.health.try_confirm(self.rules.at(at), at, us, packets);
+        if is_confirmed {
+            self.set_last(at);
+        }
+        is_confirmed
+    }
+
     fn set_last(&mut self, at: Wall) {
         self.last = Some(at);
         // This result may expire sooner than the previous one would have.

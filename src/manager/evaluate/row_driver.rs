@@ -5,7 +5,7 @@
 //! only in what they keep: the board keeps the latest details, and the history keeps statistics.
 
 use super::line_loss::{LineLoss, Route};
-use super::record_router::RecordRouter;
+use super::record_router::{DueResults, Origin, RecordRouter};
 use super::row::RowRecord;
 use crate::fleet::{CatalogueTarget, Matcher};
 use crate::model::heartbeat::JobRun;
@@ -18,6 +18,9 @@ use crate::model::{Name, Sample, Wall};
 pub enum RowUpdate<'r> {
     /// Input for the row's timeline, with the full result if that is available.
     Timeline(RowRecord, Option<&'r Sample>),
+    /// Follows a result from a summary, and offers the next ones. They belong to the same target, under the
+    /// same settings. Those that aren't taken come as [`RowUpdate::Timeline`].
+    Summarised(DueResults<'r>),
     /// A heartbeat's check-in, on the manager's clock. `agent_time` identifies it, because an agent
     /// may record the same check-in again.
     CheckIn { run: JobRun, agent_time: Wall },
@@ -74,7 +77,7 @@ pub fn apply<'c, K: Copy>(
                 manager_time,
                 find,
                 host_of,
-                &mut timeline_updates(&line, update),
+                &mut timeline_updates(matcher, &line, update),
             );
             router.line_loss = line;
             return has_restarted.then_some(at);
@@ -87,7 +90,7 @@ pub fn apply<'c, K: Copy>(
 }
 
 /// Passes on the results that are still buffered after the last record. See [`apply`].
-pub fn finish<'c, K>(
+pub fn finish<'c, K: Copy>(
     router: &mut RecordRouter,
     matcher: &'c Matcher,
     find: impl Fn(&'c CatalogueTarget) -> Option<RowRef<'c, K>>,
@@ -95,7 +98,7 @@ pub fn finish<'c, K>(
 ) {
     router.finish(
         |name, at| find(matcher.target(name, at)?),
-        &mut timeline_updates(&LineLoss::default(), update),
+        &mut timeline_updates(matcher, &LineLoss::default(), update),
     );
 }
 
@@ -103,11 +106,14 @@ pub fn finish<'c, K>(
 ///
 /// A failure that the agent blamed on its network becomes an ordinary one if the target doesn't need
 /// the line. It is still suppressed later if the LAN was down.
-fn timeline_updates<'c, K>(
+fn timeline_updates<'c, K: Copy>(
+    matcher: &Matcher,
     line: &LineLoss,
     mut update: impl FnMut(RowRef<'c, K>, Wall, RowUpdate<'_>),
-) -> impl FnMut(RowRef<'c, K>, Wall, RowRecord, Option<&Sample>) {
-    move |row, at, mut record, sample| {
+) -> impl FnMut(RowRef<'c, K>, Wall, RowRecord, Origin<'_>) {
+    move |row, at, routed, origin| {
+        let mut record = routed;
+        let sample = if let Origin::Sample(sample) = origin { Some(sample) } else { None };
         let is_excused = record == RowRecord::Unknown
             && sample.is_some_and(|sample| sample.network == Some(false));
         if is_excused && row.target.rules.at(at).needs_line == Some(false) {
@@ -124,5 +130,12 @@ fn timeline_updates<'c, K>(
             });
         }
         update(row, at, RowUpdate::Timeline(record, sample));
+        // If the line's trouble doesn't concern this result, it concerns no later one either.
+        if let Origin::Summary(mut results) = origin
+            && record == routed
+        {
+            results.until = results.until.min(matcher.next_edit(at));
+            update(row, at, RowUpdate::Summarised(results));
+        }
     }
 }

@@ -58,6 +58,9 @@ pub struct Scope {
     pub(super) counted: Option<Positions>,
     /// The history whose day `window` is being archived.
     pub(super) archiving: Option<Id>,
+    /// Turns off the shortcut for summaries, so that a test can compare both ways.
+    #[cfg(test)]
+    pub(super) expands_summaries: bool,
 }
 
 /// What a query needs to know about a target. Targets with the same windows share their periods.

@@ -355,7 +355,7 @@ impl LiveRow {
                 }
             }
             RowUpdate::CheckIn { run, .. } => self.last_run = Some(run),
-            RowUpdate::Trace(_) => {}
+            RowUpdate::Trace(_) | RowUpdate::Summarised(_) => {}
         }
     }
 

@@ -8,10 +8,11 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use crate::base::sort::CompactSort;
-use crate::fleet::{CatalogueTarget, Matcher, Selection};
+use crate::fleet::{Catalogue, CatalogueTarget, Matcher, Selection};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::own_address::OwnAddress;
-use crate::manager::evaluate::record_router::RecordRouter;
+use crate::manager::evaluate::packet_loss::Packets;
+use crate::manager::evaluate::record_router::{DueResults, RecordRouter};
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::row_driver::{self, RowRef, RowUpdate};
 use crate::manager::evaluate::site::{DatedTrace, SiteRecords};
@@ -225,7 +226,7 @@ fn row_updater<'w, C: ResultAccumulator>(
                     // the requested time window.
                     _ if at >= scope.window.until && !scope.catalogue.predates(at) => return,
                     RowUpdate::Note(note) if !note.is_own_address => return,
-                    RowUpdate::Trace(_) => return,
+                    RowUpdate::Trace(_) | RowUpdate::Summarised(_) => return,
                     RowUpdate::Timeline(RowRecord::Began { resumed: false, .. }, _) => at,
                     _ => scope.read.from,
                 };
@@ -234,8 +235,34 @@ fn row_updater<'w, C: ResultAccumulator>(
                 rows.entry(target.label.clone()).or_insert(Box::new(row))
             }
         };
+        let count = |row: &mut HistoricalRow<C>,
+                     at: Wall,
+                     answered_us: Option<u64>,
+                     packets: Option<Packets>| {
+            let at = at.min(now);
+            let is_failed_try = answered_us.is_none() && target.is_on_trial_at(at);
+            if scope.window.contains(at) && !archived.contains(at) && !is_failed_try {
+                let loss = packets.map_or_default(|_| row.timeline.loss().last_share());
+                let group = target.group_at(at);
+                let is_excluded = scoped.excluded.contains(at);
+                if let Some(counts) = row.recorded_counts(at, group, is_excluded) {
+                    counts.add(at, now, answered_us, is_estimate);
+                    counts.add_loss(at, now, loss);
+                } else if !is_excluded {
+                    let counts = row.counts_mut(group);
+                    counts.add(at, now, answered_us, is_estimate);
+                    counts.add_loss(at, now, loss);
+                    row.undecided_failures += u64::from(answered_us.is_none());
+                }
+            }
+        };
         let (record, sample) = match update {
             RowUpdate::Timeline(record, sample) => (record, sample),
+            #[cfg(test)]
+            RowUpdate::Summarised(_) if scope.expands_summaries => return,
+            RowUpdate::Summarised(results) => {
+                return row.add_steady_results(results, &scope.catalogue, count);
+            }
             RowUpdate::CheckIn { run, agent_time } => return row.add_check_in(run, agent_time),
             RowUpdate::Trace(hops) => {
                 row.traces.push(DatedTrace { at, hops: hops.to_vec() });
@@ -254,24 +281,8 @@ fn row_updater<'w, C: ResultAccumulator>(
         row.timeline.keep_outages(scope.changes_max);
 
         if let RowRecord::Result { answered_us, packets } = record {
-            let at = at.min(now);
-            let is_failed_try = answered_us.is_none() && target.is_on_trial_at(at);
-            if scope.window.contains(at) && !archived.contains(at) && !is_failed_try {
-                let loss = packets.map_or_default(|_| row.timeline.loss().last_share());
-                let group = target.group_at(at);
-                let is_excluded = scoped.excluded.contains(at);
-                if let Some(counts) = row.recorded_counts(at, group, is_excluded) {
-                    counts.add(at, now, answered_us, is_estimate);
-                    counts.add_loss(at, now, loss);
-                } else if !is_excluded {
-                    let counts = row.counts_mut(group);
-                    counts.add(at, now, answered_us, is_estimate);
-                    counts.add_loss(at, now, loss);
-                    row.undecided_failures += u64::from(answered_us.is_none());
-                }
-            }
+            count(row, at, answered_us, packets);
         }
-
         row.classify_failures(record, target, at);
 
         let Some(sample) = sample else { return };
@@ -345,6 +356,28 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         let recorder = self.recorder.as_mut()?;
         let circumstances = Circumstances { group: group.cloned(), is_excluded, is_down };
         Some(recorder.counts_at(at, circumstances, stale_after(self.timeline.interval)))
+    }
+
+    /// Takes `results` for as long as they only confirm the state, and passes each to `count`.
+    fn add_steady_results(
+        &mut self,
+        results: DueResults<'_>,
+        catalogue: &Catalogue,
+        count: impl Fn(&mut Self, Wall, Option<u64>, Option<Packets>),
+    ) {
+        let mut last = None;
+        results.take_while(|at, us, packets| {
+            let is_steady = self.timeline.try_confirm(at, us, packets);
+            if is_steady {
+                count(self, at, Some(us), Some(packets));
+                last = Some((at, us));
+            }
+            is_steady
+        });
+        if let Some((at, us)) = last {
+            let record = RowRecord::Result { answered_us: Some(us), packets: None };
+            self.track_claims(at, record, catalogue.predates(at));
+        }
     }
 
     /// Attributes the latest failures to an outage once they have led to one.
@@ -477,3 +510,6 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;
