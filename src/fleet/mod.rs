@@ -55,7 +55,7 @@ pub(crate) use agents::{BUILT_IN, Contact, FleetAgent, missing_key_message};
 pub(crate) use assignment::{Location, Outcome, Placements, Sighting};
 pub(crate) use catalogue::Catalogue;
 pub(crate) use catalogue::{
-    AgentNames, CatalogueTarget, FORGOTTEN, MaintenancePeriod, Match, Matcher, Probing,
+    AgentNames, CatalogueTarget, FORGOTTEN, LaterEdits, MaintenancePeriod, Match, Matcher, Probing,
     RevisionKind, TargetId, former_name,
 };
 pub(crate) use groups::{FleetGroup, Selection};

@@ -46,7 +46,7 @@ use windows::ListedWindow;
 pub use build::former_name;
 pub use entry::TargetId;
 pub use matcher::{AgentNames, Match, Matcher, Probing};
-pub use revisions::RevisionKind;
+pub use revisions::{LaterEdits, RevisionKind};
 pub use target::CatalogueTarget;
 pub use windows::MaintenancePeriod;
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::Catalogue;
-use super::entry::{Change, TargetId, Traits};
+use super::entry::{Change, TargetId};
 use super::target::{CatalogueTarget, Version};
 use crate::fleet::Selection;
 use crate::model::maintenance::Span;
@@ -31,6 +31,14 @@ pub enum RevisionKind {
 /// The labels of the targets that each edit revised, by the time and the kind of the edit. The set
 /// omits targets that are outside the selection or forgotten, so it can be empty.
 pub type Revisions<'c> = BTreeMap<(Wall, RevisionKind), BTreeSet<&'c Name>>;
+
+/// Edits that apply only from their own time on.
+pub struct LaterEdits {
+    /// The time of the first edit.
+    pub since: Wall,
+    /// The targets that they may concern.
+    pub targets: HashSet<TargetId>,
+}
 
 /// A part of a target's history that an edit reassigned or hid.
 #[derive(Debug, Clone)]
@@ -61,27 +69,47 @@ impl Catalogue {
         latest.map(|entry| entry.stamp)
     }
 
-    /// Returns whether the edits since `earlier` changed nothing that affects how records are evaluated.
-    pub fn evaluates_like(&self, earlier: &Catalogue) -> bool {
-        let Some(edits) = self.entries.strip_prefix(&earlier.entries[..]) else { return false };
+    /// Returns the edits that were made to `earlier`, or `None` if they have changed its past. They may
+    /// still have added maintenance for the past.
+    pub fn edits_since(&self, earlier: &Catalogue) -> Option<LaterEdits> {
+        let entries = self.entries.strip_prefix(&earlier.entries[..])?;
         // Entries from the future move when the clock passes them.
-        self.dated_for.until == earlier.dated_for.until
-            && edits.iter().all(|entry| earlier.is_only_descriptive(&entry.change))
+        let dates = self.dates.strip_prefix(&earlier.dates[..])?;
+        if self.rewrites.len() != earlier.rewrites.len() {
+            return None;
+        }
+        let mut targets = Vec::new();
+        let mut concerns_all = false;
+        for entry in entries {
+            match &entry.change {
+                Change::Target(id, _) | Change::Removed(id) => targets.extend(self.by_id(*id)),
+                Change::WindowTitle(..) | Change::Terms(..) => {}
+                Change::Defaults(_)
+                | Change::Group(..)
+                | Change::Agent(..)
+                | Change::AgentLeft(_)
+                | Change::Window(..)
+                | Change::WindowDeleted(_) => concerns_all = true,
+                Change::Started
+                | Change::Merged { .. }
+                | Change::GroupRenamed { .. }
+                | Change::ForgottenTarget(_)
+                | Change::ForgottenGroup(_)
+                | Change::ForgottenName(_) => return None,
+            }
+        }
+        if concerns_all {
+            targets = self.targets().collect();
+        }
+        Some(LaterEdits {
+            since: dates.first().copied().unwrap_or(Wall::ONGOING),
+            targets: targets.iter().map(|target| target.id).collect(),
+        })
     }
 
-    /// Returns whether `change` concerns only titles, tags, goals or zones.
-    fn is_only_descriptive(&self, change: &Change) -> bool {
-        let Change::Target(id, new) = change else {
-            return matches!(change, Change::WindowTitle(..) | Change::Terms(..));
-        };
-        let Some(target) = self.by_id(*id).filter(|target| target.is_listed()) else {
-            return false;
-        };
-        let old = &target.latest().state;
-        let Traits { title, tags, goal, .. } = Traits::clone(&old.traits);
-        old.name == new.name
-            && old.address == new.address
-            && *old.traits == Traits { title, tags, goal, ..Traits::clone(&new.traits) }
+    /// Returns the target that has this `label` in an `earlier` catalogue.
+    pub fn successor(&self, earlier: &Catalogue, label: &Name) -> Option<&CatalogueTarget> {
+        self.by_id(earlier.get(label)?.id)
     }
 
     /// Returns the edits after the end of `period` that changed it for `selection`.

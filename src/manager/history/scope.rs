@@ -58,6 +58,8 @@ pub struct Scope {
     pub(super) counted: Option<Positions>,
     /// The history whose day `window` is being archived.
     pub(super) archiving: Option<Id>,
+    /// Whether the window is kept, and has to follow later edits.
+    pub(super) follows_edits: bool,
     /// Turns off the shortcut for summaries, so that a test can compare both ways.
     #[cfg(test)]
     pub(super) expands_summaries: bool,

@@ -1,7 +1,7 @@
 //! Recent statistics of each target, for the status page, badges, the API and metrics.
 //!
 //! A background thread reads the last 90 days of each agent's history, and then follows
-//! new records as they are written. When an edit affects the evaluation, or a clock correction moves the
+//! new records as they are written. When an edit changes the past, or a clock correction moves the
 //! timestamps of stored records, the thread replays everything again. Until that replay finishes,
 //! queries are answered from the previous data.
 
@@ -77,6 +77,15 @@ impl TrendData {
     /// fills the time in memory.
     pub fn extended(&self, since: Wall) -> Wall {
         if since.since(self.past.scope.window.from) < DAY { self.oldest.min(since) } else { since }
+    }
+
+    /// Switches to `fleet` if it has been edited. Returns false if the history has to be read again.
+    fn follow_edit(&mut self, fleet: &Arc<Fleet>, now: Wall) -> bool {
+        if Arc::ptr_eq(&self.past.fleet, fleet) {
+            return true;
+        }
+        self.counters.retain_probed(fleet);
+        self.past.follow_edit(fleet, now)
     }
 }
 
@@ -165,19 +174,13 @@ impl Trends {
     }
 
     /// Saves the daily statistics, the site timelines and the counters, and logs any failure.
-    /// Counters of agent-target pairs that are no longer in the fleet are dropped. Does nothing
-    /// until the initial replay has finished.
+    /// Does nothing until the initial replay has finished.
     pub fn save(&self, core: &Core) {
         let mut trend_data = self.lock_data();
         if !trend_data.is_complete {
             return;
         }
-        let fleet = core.fleet();
-        let targets: HashMap<_, _> = fleet.targets.iter().map(|it| (&it.name, it)).collect();
-        let is_probed = |(agent, name): &(Name, Name)| {
-            targets.get(name).is_some_and(|target| target.probed_by(agent))
-        };
-        trend_data.counters.rows.retain(|row, _| is_probed(row));
+        trend_data.counters.retain_probed(&core.fleet());
         let now = core.now();
         let files = trend_data.past.updated_long_term_files(core, &|past, target| {
             past.days(target, now, &Selection::default())
@@ -238,7 +241,7 @@ impl HistoryReader {
         let mut trend_data = trends.lock_data();
         let is_current = clock_corrections == self.clock_corrections
             && now < trend_data.past.scope.window.until
-            && trend_data.past.follow_edit(&fleet);
+            && trend_data.follow_edit(&fleet, now);
         drop(trend_data);
         if is_current {
             return self.read_new(core, trends, now);
@@ -270,6 +273,7 @@ impl HistoryReader {
         let scope = Scope {
             detailed: Some(detailed),
             counted: Some(counted.clone()),
+            follows_edits: true,
             line_charts: Series::ALL.map(Series::size).into(),
             ..Scope::new(window, &fleet, CHANGES_MAX)?
         };
@@ -300,6 +304,9 @@ impl HistoryReader {
     /// Reads one batch of newly stored records. Returns whether there may be more.
     fn read_new(&mut self, core: &Core, trends: &Trends, now: Wall) -> Result<bool> {
         let Some(tail) = &mut self.tail else { return Ok(false) };
+        // Records that are applied before the edit that caused them would force a reload.
+        let fleet = core.fleet();
+        trends.lock_data().follow_edit(&fleet, now);
         let mut count = 0;
         tail.poll(RECORDS_PER_EPOCH, |entry| {
             let mut trend_data = trends.lock_data();
@@ -344,6 +351,14 @@ impl Counters {
         let saved = Counters::file(data).load_or_log();
         let counted = positions(data, Wall::LAST)?;
         Ok(saved.unwrap_or(Counters { counted, ..Counters::default() }))
+    }
+
+    /// Drops the counters of the agent-target pairs that are not in `fleet`.
+    fn retain_probed(&mut self, fleet: &Fleet) {
+        let targets: HashMap<_, _> = fleet.targets.iter().map(|it| (&it.name, it)).collect();
+        self.rows.retain(|(agent, name), _| {
+            targets.get(name).is_some_and(|target| target.probed_by(agent))
+        });
     }
 
     /// Adds a record to the metric counters, and marks it as the last record counted for `run`.
@@ -475,28 +490,6 @@ mod tests {
                 total.merge(&bar);
             }
             assert_eq!(total.probes, all[0], "{series:?}");
-        }
-    }
-
-    #[test]
-    fn only_an_edit_that_affects_the_evaluation_needs_the_history() {
-        let edited = |before: &Fleet, keys: &str, at| {
-            let text =
-                format!(r#"{{"targets":[{{"name":"till","address":"127.0.0.1:3"{keys}}}]}}"#);
-            let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
-            Arc::new(Fleet { catalogue: before.catalogue.updated(&fleet, at), ..fleet })
-        };
-        let data = tempfile::tempdir().unwrap();
-        let fleet = edited(&Fleet::default(), "", NOW.before(DAY));
-        for (keys, is_kept) in [
-            ("", true),
-            (r#","title":"Till","tags":["shop"]"#, true),
-            (r#","title":"Till","down_after":7"#, false),
-            (r#","group":"acme""#, false),
-        ] {
-            let scope = Scope::new(last_days(3, NOW.after(DAY)), &fleet, CHANGES_MAX).unwrap();
-            let mut past = HistoryWindow::<Charts>::evaluate(data.path(), &fleet, scope).unwrap();
-            assert_eq!(past.follow_edit(&edited(&fleet, keys, NOW)), is_kept, "{keys}");
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Fills a window from the stored histories, and follows later records and edits.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::{replace, take};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -131,25 +132,56 @@ impl<C: Statistics> HistoryWindow<C> {
 }
 
 impl<C: ResultAccumulator> HistoryWindow<C> {
-    /// Switches to an edited `fleet`. Returns false if the history has to be read again for that.
-    pub fn follow_edit(&mut self, fleet: &Arc<Fleet>) -> bool {
-        if Arc::ptr_eq(&self.fleet, fleet) {
-            return true;
-        }
-        let catalogue = fleet.catalogue();
-        let [before, after] =
-            [&self.fleet, fleet].map(|it| it.agents.iter().map(|agent| &agent.name));
-        if !before.eq(after) || !catalogue.evaluates_like(&self.scope.catalogue) {
+    /// Switches to an edited `fleet`, and evaluates the timelines as of `now`. Returns false, and changes
+    /// nothing, if the history has to be read again instead.
+    pub fn follow_edit(&mut self, fleet: &Arc<Fleet>, now: Wall) -> bool {
+        let Ok(edited) = Scope::new(self.scope.window, fleet, self.scope.changes_max) else {
+            return false;
+        };
+        if !self.can_follow(fleet, &edited) {
             return false;
         }
+        self.fleet = Arc::clone(fleet);
+        self.scope.targets = edited.targets;
+        let old = replace(&mut self.scope.catalogue, edited.catalogue);
+        let new = &self.scope.catalogue;
         for (agent, replays) in &mut self.replays {
-            for replay in replays.values_mut() {
-                replay.matcher.update(agent, &catalogue);
+            replays.values_mut().for_each(|replay| replay.follow_edit(agent, &old, &self.scope));
+        }
+        for (RowName { target, agent }, at) in take(&mut self.reached_at) {
+            if let Some(target) = new.successor(&old, &target) {
+                self.reached_at.insert(RowName { target: target.label.clone(), agent }, at);
             }
         }
-        self.scope.catalogue = catalogue;
-        self.fleet = Arc::clone(fleet);
+        self.saved.days = take(&mut self.saved.days).with_current_labels(new);
+        self.listed_row_count = None;
+        self.update_timelines(now);
         true
+    }
+
+    /// Returns whether all that has been read is still right for `fleet`, whose scope is `edited`.
+    fn can_follow(&self, fleet: &Fleet, edited: &Scope) -> bool {
+        let old = &self.scope.catalogue;
+        let new = &edited.catalogue;
+        let Some(edits) = new.edits_since(old) else { return false };
+        // An agent that has left may have been renamed, and then takes its history along.
+        let agents = BTreeSet::from_iter(fleet.agents.iter().map(|agent| &agent.name));
+        if self.fleet.agents.iter().any(|agent| !agents.contains(&agent.name)) {
+            return false;
+        }
+        // Results during excluded maintenance aren't counted, and it can be entered for the past.
+        let past = Span { until: edits.since, ..Span::ALL };
+        for id in &edits.targets {
+            let [before, after] = [&self.scope, edited]
+                .map(|scope| scope.targets.get(&scope.catalogue.by_id(*id)?.label));
+            if let (Some(before), Some(after)) = (before, after)
+                && before.excluded.within(past).ne(after.excluded.within(past))
+            {
+                return false;
+            }
+        }
+        let mut replays = self.replays.values().flat_map(BTreeMap::values);
+        !replays.any(|replay| replay.is_outdated_by(&edits, old, new))
     }
 
     /// Applies a record that was stored after the call to [`HistoryWindow::read`]. Returns the

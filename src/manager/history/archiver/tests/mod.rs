@@ -1,5 +1,6 @@
 //! Compares reports from the records with those from the archive.
 
+mod edits;
 mod margin;
 mod own_address;
 mod readers;

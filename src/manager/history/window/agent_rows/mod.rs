@@ -2,6 +2,7 @@
 //! the latest certificate and probe statistics.
 
 mod archived;
+mod edits;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -82,6 +83,8 @@ pub struct AgentReplay<C> {
     position: Option<(Epoch, u64)>,
     /// The latest result that a summary has covered, on the agent's clock.
     summarised_until: Option<Wall>,
+    /// The names in records that belonged to no target, if [`Scope::follows_edits`].
+    unmatched: BTreeSet<Name>,
 
     pub rows: ByName<Box<HistoricalRow<C>>>,
     pub(super) site: SiteRecords,
@@ -111,6 +114,7 @@ impl<C: ResultAccumulator> AgentReplay<C> {
             records,
             position: None,
             summarised_until: None,
+            unmatched: BTreeSet::new(),
             rows: ByName::default(),
             site: SiteRecords::default(),
             has_new_faults: false,
@@ -157,6 +161,9 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         }
         self.site.keep_latest(scope.changes_max);
         self.matcher.observe(epoch, record, recorded_at);
+        if scope.follows_edits {
+            self.record_unmatched(record, &manager_time);
+        }
         match record.body.detail() {
             Some(ClockDetail::Line { evidence: LineEvidence::Quality(quality), .. })
                 if !self.archived.contains(Wall(recorded_at.0.saturating_sub(quality.ms / 2))) =>
