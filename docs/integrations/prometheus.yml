@@ -1,7 +1,7 @@
 # A Prometheus configuration with three jobs: the manager's metrics, and probes by an agent instead of
-# blackbox_exporter, with the agent's own metrics. Change the addresses to yours. If tcpmon needs a token, add this line
-# to each job:
-#   authorization: { credentials_file: /etc/prometheus/tcpmon.token }
+# blackbox_exporter, with the agent's own metrics. Change the addresses to yours, and copy the manager's token:
+#   sudo install -m 600 -o prometheus /var/lib/tcpmon-manager/page.token /etc/prometheus/tcpmon.token
+# If the agent has a token too, give its jobs an `authorization` like the manager's.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -13,6 +13,8 @@ scrape_configs:
   # The state of all targets, agents and exports.
   - job_name: tcpmon-manager
     metrics_path: /metrics/short
+    authorization:
+      credentials_file: /etc/prometheus/tcpmon.token
     static_configs:
       - targets: ["127.0.0.1:65430"]
 

@@ -14,7 +14,7 @@ use crate::sys::service::{Service, option_value};
 
 /// The `--http` address of a shared service, unless the user has chosen another.
 const SHARED_ADDRESS: &str = "0.0.0.0:65430";
-/// The name of the token file that `--share` creates in the data directory.
+/// The name of the page's token file in the data directory.
 pub const TOKEN_FILE: &str = "page.token";
 /// The number of random bytes in a new token, which people type on their phones.
 const TOKEN_BYTES: usize = 12;
@@ -24,16 +24,16 @@ pub struct ServicePlan<'a> {
     service: &'a Service,
     pub data: PathBuf,
     options: String,
+    defaults: &'a str,
     /// Whether the options differ from the service's present ones.
     is_changed: bool,
-    is_shared: bool,
     was_active: bool,
 }
 
 impl<'a> ServicePlan<'a> {
     /// Plans to run `service` with its present options and, if `is_shared`, with an HTTP server that
-    /// other hosts can reach. `program` defines the valid options, and `defaults` are the ones that
-    /// apply until the user sets others. Changes nothing.
+    /// other hosts can reach. `program` defines the valid options, and `defaults` are the ports that
+    /// the service has unless its options move them. Changes nothing.
     ///
     /// # Errors
     ///
@@ -42,12 +42,11 @@ impl<'a> ServicePlan<'a> {
     pub fn new(
         service: &'a Service,
         program: &Program,
-        defaults: &str,
+        defaults: &'a str,
         is_shared: bool,
     ) -> Result<ServicePlan<'a>> {
         let file = service.options_file.display();
-        let own_options = service.own_options(defaults);
-        let present = own_options.as_deref().unwrap_or(defaults);
+        let present = &service.own_options(defaults).unwrap_or_default();
         for word in present.split_ascii_whitespace().filter(|word| word.starts_with("--")) {
             let name = word.split('=').next().unwrap_or(word);
             if program.option(name).is_none() {
@@ -57,32 +56,34 @@ impl<'a> ServicePlan<'a> {
 
         let default_data = format!("/var/lib/{}", service.name);
         let data = PathBuf::from(option_value(present, "--data").unwrap_or(&default_data));
-        let mut options = present.to_string();
+        let mut options = present.clone();
         if is_shared {
-            options = shared_options(present, own_options.is_some(), &data)
+            options = shared_options(present, defaults, &data)
                 .map_err(|reason| format!("{reason}: remove or change it in {file}"))?;
         }
-        let is_changed = options != present;
+        let is_changed = options != *present;
         let was_active = service.is_active();
-        let plan = ServicePlan { service, data, options, is_changed, is_shared, was_active };
-        plan.check_ports(if was_active { present } else { "" })?;
+        let plan = ServicePlan { service, data, options, defaults, is_changed, was_active };
+        plan.check_ports(present)?;
         Ok(plan)
     }
 
-    /// Fails if another program has a port that the service needs. `running` are the options of the
-    /// running service, whose ports are its own.
-    fn check_ports(&self, running: &str) -> Result<()> {
+    /// Fails if another program has a port that the service needs. While the service
+    /// runs, the ports of its `present` options are its own.
+    fn check_ports(&self, present: &str) -> Result<()> {
         for name in ["--listen", "--http"] {
-            let Some(address) = address_option(&self.options, name) else { continue };
-            let is_own = address_option(running, name).is_some();
+            let Some(address) = address_option(&self.options, self.defaults, name) else {
+                continue;
+            };
+            let is_own = self.was_active && address_option(present, self.defaults, name).is_some();
             if !is_own && TcpListener::bind(address).is_err_and(|error| error.kind() == AddrInUse) {
                 return Err(Error::new(format!(
-                    "port {} is in use: stop the program that has it, or choose another port for \
-                     {name} with this line in {}:\n  {}='{}'",
+                    "port {} is in use: stop the program that has it, or choose another port in \
+                     {}, as in:\n  {}='{name} {}:PORT'",
                     address.port(),
                     self.service.options_file.display(),
                     self.service.variable,
-                    self.options.trim_start()
+                    address.ip()
                 )));
             }
         }
@@ -94,11 +95,12 @@ impl<'a> ServicePlan<'a> {
     }
 
     pub fn http_address(&self) -> Option<SocketAddr> {
-        address_option(&self.options, "--http")
+        address_option(&self.options, self.defaults, "--http")
     }
 
-    pub fn token_file(&self) -> Option<&Path> {
-        option_value(&self.options, "--http-token-file").map(Path::new)
+    pub fn token_file(&self) -> Option<PathBuf> {
+        let given = option_value(&self.options, "--http-token-file").map(PathBuf::from);
+        given.or_else(|| has_default_token(self.defaults).then(|| self.data.join(TOKEN_FILE)))
     }
 
     /// Enables the service, and prints that it is running once `is_ready` returns true. A service
@@ -109,7 +111,7 @@ impl<'a> ServicePlan<'a> {
             let data = self.data.display();
             return Err(format!("{name} is running in a terminal, on {data}: stop it first").into());
         }
-        if self.is_shared && self.token_file() == Some(&self.data.join(TOKEN_FILE)) {
+        if self.token_file() == Some(self.data.join(TOKEN_FILE)) {
             create_token(&self.data)?;
         }
 
@@ -147,23 +149,28 @@ pub fn new_token() -> Result<String> {
     Ok(hex::encode(&files::random_secret()?[..TOKEN_BYTES]))
 }
 
-fn address_option(options: &str, name: &str) -> Option<SocketAddr> {
-    super::listen::parse_address(option_value(options, name)?).ok()
+fn address_option(options: &str, defaults: &str, name: &str) -> Option<SocketAddr> {
+    let value = option_value(options, name).or_else(|| option_value(defaults, name))?;
+    super::listen::parse_address(value).ok()
 }
 
-/// Returns `options` with an HTTP server that other hosts can reach, and with a token. Fails if the
-/// user has chosen them (`are_own`), and has limited the server to this host.
-fn shared_options(options: &str, are_own: bool, data: &Path) -> Result<String, String> {
+/// Returns whether a service with these `defaults` has a token that its options needn't name.
+fn has_default_token(defaults: &str) -> bool {
+    option_value(defaults, "--http").is_some()
+}
+
+/// Returns `options` with an HTTP server that other hosts can reach, and with a token. Fails if they
+/// limit the server to this host.
+fn shared_options(options: &str, defaults: &str, data: &Path) -> Result<String, String> {
     let mut shared = options.to_string();
-    match address_option(options, "--http") {
-        Some(address) if !address.ip().is_loopback() => {}
-        Some(address) if are_own => {
+    match address_option(options, "", "--http") {
+        Some(address) if address.ip().is_loopback() => {
             return Err(format!("--share won't widen --http {address}, which you have set"));
         }
-        Some(address) => shared = shared.replace(&address.to_string(), SHARED_ADDRESS),
+        Some(_) => {}
         None => shared += &format!(" --http {SHARED_ADDRESS}"),
     }
-    if option_value(options, "--http-token-file").is_none() {
+    if !has_default_token(defaults) && option_value(options, "--http-token-file").is_none() {
         shared += &format!(" --http-token-file {}/{TOKEN_FILE}", data.display());
     }
     Ok(shared)
@@ -175,24 +182,20 @@ mod tests {
 
     #[test]
     fn sharing_adds_what_is_missing_and_widens_only_the_default_address() {
+        let manager = "--http 127.0.0.1:65430";
         let token = " --http-token-file /d/page.token";
-        for (options, are_own, expected) in [
-            ("--http 127.0.0.1:65430", false, Some(format!("--http 0.0.0.0:65430{token}"))),
-            ("--take-over", true, Some(format!("--take-over --http 0.0.0.0:65430{token}"))),
-            (
-                "--http=[::]:80 --http-public",
-                true,
-                Some(format!("--http=[::]:80 --http-public{token}")),
-            ),
-            (
-                "--http 10.0.0.5:80 --http-token-file t",
-                true,
-                Some("--http 10.0.0.5:80 --http-token-file t".into()),
-            ),
-            ("--http 127.0.0.1:65430", true, None),
-            ("--http=[::1]:80 --http-token-file t", true, None),
+        for (options, defaults, added) in [
+            ("", manager, Some(" --http 0.0.0.0:65430")),
+            ("--take-over", manager, Some(" --http 0.0.0.0:65430")),
+            ("--http=[::]:80 --http-public", manager, Some("")),
+            ("--http 127.0.0.1:65430", manager, None),
+            ("", "", Some(&format!(" --http 0.0.0.0:65430{token}"))),
+            ("--http=[::]:80", "", Some(token)),
+            ("--http 10.0.0.5:80 --http-token-file t", "", Some("")),
+            ("--http=[::1]:80 --http-token-file t", "", None),
         ] {
-            assert_eq!(shared_options(options, are_own, "/d".as_ref()).ok(), expected, "{options}");
+            let expected = added.map(|added| format!("{options}{added}"));
+            assert_eq!(shared_options(options, defaults, "/d".as_ref()).ok(), expected);
         }
     }
 }

@@ -4,7 +4,7 @@
 # The containers run Debian 12 and 13, which take a minute each to download. DEBIAN=DIR keeps them for the next time,
 # and RELEASES=trixie selects one.
 # BINS=DIR tests those programs instead of building the package's and the archive's.
-# PREVIOUS=DIR is a checkout of release 0.12.0 with programs in target/release, from which the services are upgraded.
+# PREVIOUS=DIR is a checkout of the latest release with programs in target/release, from which the services are upgraded.
 # ARGS=NAME... runs only these of the scenarios readme, life-cycle, by-hand, archive and upgrade.
 set -eu
 
@@ -34,10 +34,9 @@ cp "$package" "$test/tcpmon.deb"
 cp -r Makefile Cargo.toml README.md docs "$test/source"
 cp -r "$test/archive/bin" "$test/source/target/release"
 
-# This is the last release whose services had dynamic users.
 previous=${PREVIOUS-} previous_bins=${PREVIOUS-}/target/release
 if [ -z "$previous" ]; then
-    commit=$(sh tests/release.sh 0.12.0)
+    commit=$(sh tests/release.sh)
     previous=$PWD/target/previous/$commit previous_bins=$PWD/target/previous/$commit/target/debug
     mkdir -p "$previous"
     git archive "$commit" | tar -x -C "$previous"

@@ -32,8 +32,10 @@ within() {
     check "$what" eventually "$patience" "$@"
 }
 
-get() { curl -fsS --max-time 10 "http://127.0.0.1:$1"; }
+(umask 077 && cat /proc/sys/kernel/random/uuid >"$dir/tcpmon.token")
+get() { curl -fsS --max-time 10 -H "Authorization: Bearer $(cat "$dir/tcpmon.token")" "http://127.0.0.1:$1"; }
 answers() { get "$@" >/dev/null; }
+has_metric() { get "$http/metrics" | grep -qF "$1"; }
 
 openssl req -x509 -newkey rsa:2048 -nodes -keyout "$dir/key" -out "$dir/certificate" -days 9 \
     -subj '/C=DE/O=Example, Inc./CN=localhost' -addext subjectAltName=DNS:localhost,DNS:www.example.org 2>/dev/null
@@ -50,7 +52,8 @@ cat >"$dir/fleet.json" <<END
   "export": [ { "name": "influx", "influx": "http://127.0.0.1:$influx/write?db=tcpmon" },
               { "name": "victoria", "influx": "http://127.0.0.1:$victoria/write" } ] }
 END
-start manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$data" --http 127.0.0.1:$http
+start manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$data" --http 127.0.0.1:$http \
+    --http-token-file "$dir/tcpmon.token"
 within 20 "the manager is ready" answers "$http/readyz"
 state_of() { get "$http/api/v1/targets/$1" | jq -r .state; }
 is_down() { [ "$(state_of "$1")" = down ]; }
@@ -65,7 +68,7 @@ if has promtool prometheus; then
         check_equal "promtool has no complaints about $page" "$said" ""
     done
     sed -e "s/127.0.0.1:65430/127.0.0.1:$http/; s/127.0.0.1:9115/127.0.0.1:$probe/; s/127.0.0.1:65433/127.0.0.1:$up/" \
-        -e "s/: 15s/: 1s/" "$docs/prometheus.yml" >"$dir/prometheus.yml"
+        -e "s/: 15s/: 1s/; s|/etc/prometheus/|$dir/|" "$docs/prometheus.yml" >"$dir/prometheus.yml"
     cp "$docs/alerts.yml" "$dir/"
     check "promtool accepts the example configuration" promtool check config "$dir/prometheus.yml"
     start prometheus prometheus --config.file "$dir/prometheus.yml" --storage.tsdb.path "$dir/tsdb" \
@@ -147,7 +150,7 @@ away() {
     sleep 5
     start "$name" "$@"
     within 90 "the manager exports to $name again" \
-        sh -c "curl -fsS http://127.0.0.1:$http/metrics | grep -q 'tcpmon_export_failing{export=\"$name\"} 0'"
+        has_metric "tcpmon_export_failing{export=\"$name\"} 0"
     moment=$(($(date +%s) * 1000 - 4000))
     has_all() { [ "$($count "$moment")" -ge 15 ] && [ "$($count "$moment")" -ge "$(stored "$moment")" ]; }
     within 30 "$name has all earlier results" has_all

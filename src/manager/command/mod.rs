@@ -14,6 +14,7 @@ mod editor;
 mod empty_group;
 pub mod export;
 mod glance;
+mod installed;
 mod invite;
 pub mod keygen;
 mod list_file;

@@ -16,7 +16,9 @@ use crate::manager::board::{AgentStatus, MAX_LISTED_NAMES};
 use crate::manager::command::args::{self, MONITORING, key_rule, startup_fleet_path};
 use crate::manager::command::menu::first_file::{self, FirstFile, Start};
 use crate::manager::command::menu::{Console, Menu, explain_refusal};
-use crate::manager::command::{control_client, control_server, listening, shared_page, status};
+use crate::manager::command::{
+    control_client, control_server, installed, listening, shared_page, status,
+};
 use crate::manager::history::archiver::{self, Duties};
 use crate::manager::history::pruning::prune_catalogue;
 use crate::manager::runtime::{Core, accept_agents};
@@ -207,8 +209,14 @@ fn wait_for_agents(core: &Core) {
 
 /// Runs the manager without the menu. Returns only if it fails to start.
 pub fn serve(args: &Args) -> Result<String, EarlyExit> {
-    let access = Access::read(args)?;
-    let core = start_core(parse_options(args)?)?;
+    let mut options = parse_options(args)?;
+    let access = if installed::is_service() {
+        options.listen.get_or_insert(listening::OFFERED);
+        Some(installed::access(args)?)
+    } else {
+        Access::read(args)?
+    };
+    let core = start_core(options)?;
     core.set_http_address(access.as_ref().map(|access| access.listen));
     let last_event = core.board().last_event();
     core.watch_data_dir(control_server::listen)?;
@@ -292,8 +300,8 @@ fn start_listeners(core: &Arc<Core>, args: &Args, access: Option<Arc<Access>>) -
              impersonate an agent",
         );
     }
+    // An address that the options don't give must not keep the manager from monitoring.
     let listens_on = match core.options.listen.map(|addr| accept_agents::start(core, addr)) {
-        // An address from an earlier run must not keep the manager from monitoring.
         Some(Err(error)) if !args.flag("--listen") => {
             log::line(format_args!("{error}, so agents can't connect"));
             None
@@ -303,14 +311,21 @@ fn start_listeners(core: &Arc<Core>, args: &Args, access: Option<Arc<Access>>) -
     if let Some(file) = access.as_ref().and_then(|access| access.token_file()) {
         core.token_file.get_or_init(|| crate::manager::fleet_file::absolute_path(file));
     }
-    let http_on = access.map(|access| web::start(core, access)).transpose()?;
+    let has_page = access.is_some();
+    let http_on = match access.map(|access| web::start(core, access)) {
+        Some(Err(error)) if !args.flag("--http") => {
+            log::line(format_args!("{error}, so there is no page, and jobs can't check in"));
+            None
+        }
+        outcome => outcome.transpose()?,
+    };
     let has_token = core.token_file.get().is_some();
     core.set_http_address(http_on.map(|bound| shared_page::published_address(bound, has_token)));
     // Monitoring must not stop because of either of these.
     for outcome in [container::remember_host(), shared_page::open(core)] {
         outcome.unwrap_or_else(log::line);
     }
-    if http_on.is_none() {
+    if !has_page {
         archiver::start(core, Duties::ArchiveAndLongTermFiles)?;
     }
     // Open the control socket only after the listeners are bound, because invitations and heartbeat

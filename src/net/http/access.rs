@@ -58,13 +58,21 @@ impl Access {
                 token_instructions()
             )));
         }
-        if let Some(missing) = token_file.as_deref().filter(|file| !exists(file)) {
-            let problem = format!("read token file {}: no such file", missing.display());
-            return Err(Error::new(format!("{problem}; {}", token_instructions())).into());
-        }
-        // Read the token now, so that an invalid file fails at startup rather than on each request.
-        token_file.as_deref().map(read_token).transpose()?;
+        token_file.as_deref().map(check_token_file).transpose()?;
         Ok(Some(Arc::new(Access { listen, token_file, is_public })))
+    }
+
+    /// Like [`Access::read`], with defaults for `--http` and `--http-token-file`.
+    pub fn read_or(
+        args: &Args,
+        listen: SocketAddr,
+        token_file: PathBuf,
+    ) -> Result<Access, EarlyExit> {
+        let listen = args.parsed("--http", listen::parse_address)?.unwrap_or(listen);
+        let given_file = args.get("--http-token-file").map(PathBuf::from);
+        given_file.as_deref().map(check_token_file).transpose()?;
+        let token_file = given_file.or(Some(token_file));
+        Ok(Access { listen, token_file, is_public: args.flag("--http-public") })
     }
 
     /// Returns the policy of a server that shows nothing without the token in `token_file`.
@@ -145,6 +153,15 @@ impl Access {
     pub fn has_login(&self) -> bool {
         self.is_public && self.token_file.is_some()
     }
+}
+
+/// Reads the token, so that an invalid file fails at startup rather than on each request.
+fn check_token_file(file: &Path) -> Result<(), Error> {
+    if !exists(file) {
+        let problem = format!("read token file {}: no such file", file.display());
+        return Err(Error::new(format!("{problem}; {}", token_instructions())));
+    }
+    read_token(file).map(drop)
 }
 
 /// Returns whether a script on one of this server's pages made `request`.

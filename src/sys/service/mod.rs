@@ -100,7 +100,7 @@ impl Service {
         variables::find(self.settings.as_ref()?, variable, self.init).map(|found| found.value)
     }
 
-    /// Returns the options that the user has set, or `None` if the service still has `defaults`.
+    /// Returns the options that the user has set. A unit that only repeats `defaults` sets none.
     pub fn own_options(&self, defaults: &str) -> Option<String> {
         self.value_of(&self.variable).or_else(|| {
             let options = variables::find_in_unit(&self.definition, &self.variable)?;
@@ -331,7 +331,8 @@ mod tests {
         let defaults = "--listen 0.0.0.0:65434 --http 127.0.0.1:65430";
         let drop_in = "Environment=\"TCPMON_MANAGER_ARGS=--take-over\"\n";
         for (settings, drop_in, expected) in [
-            ("", "", None),
+            ("", "", Some("")),
+            ("", &format!("Environment=\"TCPMON_MANAGER_ARGS={defaults}\"\n"), None),
             ("PHONE=x\n", drop_in, Some("--take-over")),
             ("TCPMON_MANAGER_ARGS=\n", drop_in, Some("")),
         ] {

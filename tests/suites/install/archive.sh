@@ -29,11 +29,19 @@ check "the manager's own agent probes the target" within is_up 1/1 1
 types >&2
 check "whoever uses the manager, its data stays the service's" is_services
 check "it still reads its fleet" within is_up 1/1 1
-# Share the page by hand.
-token=/var/lib/tcpmon-manager/page.token
+service stop tcpmon-manager >&2
+bin/tcpmon-server --quiet --listen 127.0.0.1:65430 >&2 &
+other=$!
+within busybox nc 127.0.0.1 65430 -e true
+service start tcpmon-manager >&2
+check "it monitors even if another program has its default port" within is_up 1/1 1
+check "up says that the page is missing" prints "there is no page" tcpmon-manager up
+kill "$other"
+# Share the page by hand, with a token of one's own.
+token=/var/lib/tcpmon-manager/own.token
 install -m 600 -o tcpmon-manager /proc/sys/kernel/random/uuid $token
 mkdir -p /etc/conf.d
-echo "TCPMON_MANAGER_ARGS='--listen 0.0.0.0:65434 --http 0.0.0.0:65430 --http-token-file $token'" | tee /etc/default/tcpmon-manager >/etc/conf.d/tcpmon-manager
+echo "TCPMON_MANAGER_ARGS='--http 0.0.0.0:65430 --http-token-file $token'" | tee /etc/default/tcpmon-manager >/etc/conf.d/tcpmon-manager
 check "the manager starts with a token in its data directory" ./install.sh manager
 check "after sudo, the suggested commands have it too" prints "sudo tcpmon-manager status" sudo ./install.sh manager
 check "the token opens the page" busybox wget -q -O /dev/null --header "Authorization: Bearer $(cat $token)" http://127.0.0.1:65430/

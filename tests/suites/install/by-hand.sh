@@ -30,9 +30,15 @@ as_user "sudo make install" >&2
 printf '\n\n\n' >/tmp/answers
 check "Enter skips each question" prints "URL for alerts" in_terminal "sudo tcpmon-manager up" </tmp/answers
 check "the page is not shared then" not opens http://192.168.1.5:65430/healthz
+check "it needs a login on this machine too" says 401 opens http://127.0.0.1:65430/
+check "up shows that login" prints "token $(token)" in_terminal "sudo tcpmon-manager up nas=192.168.1.7:445" </dev/null
+rm /var/lib/tcpmon-manager/page.token
+check "up replaces a deleted token" tcpmon-manager up
+first_token=$(token)
+cp /opt/test/source/docs/packaging/fleet.json /etc/tcpmon/fleet.json
 printf 'router=192.168.1.1 nas=192.168.1.7:445\ny\nhttp://ntfy.sh/s3cret-answer\n' >/tmp/answers
 check "the answers set it up" prints "alert ntfy: delivered" in_terminal "sudo tcpmon-manager up" </tmp/answers
-check "the page is shared then" opens http://192.168.1.5:65430/ "$(token)"
+check "the page is shared then, with the same login" opens http://192.168.1.5:65430/ "$first_token"
 check "no public host is pinged without a yes" not grep quad9 /etc/tcpmon/fleet.json
 check "the example is gone" not tcpmon-manager status ssh --check
 

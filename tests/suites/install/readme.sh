@@ -66,8 +66,8 @@ tcpmon-manager revoke other >&2
 check "a spent invitation changes nothing" changes_nothing says "tcpmon-manager invite" tcpmon-agent up "$spent"
 
 mv $options/tcpmon-manager /tmp/shared
-echo "TCPMON_MANAGER_ARGS='--http 192.0.2.1:65430'" | tee /tmp/options >$options/tcpmon-manager
-check "if the manager does not start, the cause is shown" says "listen on 192.0.2.1:65430" tcpmon-manager up --share
+echo "TCPMON_MANAGER_ARGS='--listen 192.0.2.1:65434'" | tee /tmp/options >$options/tcpmon-manager
+check "if the manager does not start, the cause is shown" says "listen on 192.0.2.1:65434" tcpmon-manager up --share
 check "its old options come back" cmp /tmp/options $options/tcpmon-manager
 mv /tmp/shared $options/tcpmon-manager
 check "it starts once they are corrected" tcpmon-manager up

@@ -1,15 +1,14 @@
 //! `up` in a container, where it sets up the running manager. The container engine does the job of
 //! the service manager.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::request::Request;
-use super::{fleet, next_steps, page_url, print, receiver, share_page};
+use super::{describe_page, fleet, next_steps, page_address, print, receiver, share_page};
 use crate::base::error::Error;
+use crate::manager::command::args;
 use crate::manager::command::control_client::{self, TOKEN_FILE};
 use crate::manager::command::editor::FleetEditor;
-use crate::manager::command::{args, shared_page};
 use crate::manager::fleet_file;
 use crate::net::service_plan::create_token;
 use crate::sys::cli::{Args, EarlyExit};
@@ -43,14 +42,15 @@ pub(super) fn command(args: &Args, request: Request) -> Result<String, EarlyExit
     if request.is_shared && !has_token {
         create_token(&data)?;
     }
-    let http: Option<SocketAddr> = ask(&[shared_page::REQUEST])?.parse().ok();
+    let http = page_address(&ask)?;
 
     fleet::print_summary(&editor, added.as_ref())?;
     match http {
         Some(address) if request.is_shared => {
-            print(&share_page(&editor, address, Some(ask(&[TOKEN_FILE])?.as_ref()))?);
+            print(&describe_page(address, Some(ask(&[TOKEN_FILE])?.as_ref()))?);
+            print(&share_page(&editor, address)?);
         }
-        Some(address) => print(&format!("status page: {}\n", page_url(address))),
+        Some(address) => print(&describe_page(address, None)?),
         None => {}
     }
     if let Some(webhook) = &request.webhook {

@@ -24,6 +24,7 @@ use crate::manager::command::control_client::{self, SERVICE_FLEET_FILE, TOKEN_FI
 use crate::manager::command::editor::{Caller, FleetEditor};
 use crate::manager::command::live::AskManager;
 use crate::manager::command::serve::SERVE;
+use crate::manager::command::{installed, shared_page};
 use crate::manager::fleet_file::{self, try_read};
 use crate::net::listen;
 use crate::net::service_plan::ServicePlan;
@@ -33,15 +34,12 @@ use crate::sys::files::zoneinfo::machine_zone;
 use crate::sys::service::Service;
 use request::Request;
 
-/// The options of the installed service, until the user sets others.
-const DEFAULT_OPTIONS: &str = "--listen 0.0.0.0:65434 --http 127.0.0.1:65430";
-
 pub(super) const PROGRAM: Program = Program {
     name: "tcpmon-manager up",
-    about: "Starts the installed service, now and at boot, and sets it up.",
+    about: "Starts the installed service, now and at boot, sets it up, and shows its login.",
     usage: &["tcpmon-manager up [NAME=HOST:PORT...] [--share] [--alert URL|FILE]"],
     opts: &[
-        "--share  open the status page to your network, behind a login",
+        "--share  open the status page to your network",
         "--alert URL|FILE  send alerts to this webhook, or to the one in this private file, and \
          test it; the format is inferred from the URL",
     ],
@@ -66,11 +64,14 @@ pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {
     let present = fleet_file::read(path);
     let is_new = present.as_ref().is_ok_and(|present| fleet::is_example(present, zone.as_ref()));
     let request = request.or_ask(is_new)?;
-    let plan = ServicePlan::new(&service, &SERVE, DEFAULT_OPTIONS, request.is_shared)?;
-    let is_ready = || match control_client::send_request(&plan.data, &[TOKEN_FILE]) {
-        // Without its token, the manager still has the options from before an interrupted run.
-        Ok(Some(token_file)) => !request.is_shared || !token_file.is_empty(),
-        _ => false,
+    let defaults = installed::default_options();
+    let plan = ServicePlan::new(&service, &SERVE, &defaults, request.is_shared)?;
+    let ask = |words: &[&str]| control_client::send_request_or_fail(&plan.data, words);
+    let is_ready = || match page_address(&ask) {
+        // On loopback, the manager still has the options from before an interrupted run.
+        Ok(address) if request.is_shared => address.is_some_and(|it| !it.ip().is_loopback()),
+        Ok(_) => true,
+        Err(_) => false,
     };
     if let Err(error) = present {
         if !request.is_empty() {
@@ -89,7 +90,6 @@ pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {
         ask: None,
         caller: Caller::CommandLine { service_hint: String::new() },
     };
-    let ask = |words: &[&str]| control_client::send_request_or_fail(&plan.data, words);
     editor.ask = ask(&[TOKEN_FILE]).is_ok().then(|| Box::new(ask) as Box<AskManager<'_>>);
     let set_up =
         |it: &mut Fleet| fleet::set_up(it, &request, &editor.placements(it), zone.as_ref());
@@ -99,17 +99,22 @@ pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {
     editor.ask = Some(Box::new(ask));
 
     fleet::print_summary(&editor, added.as_ref())?;
-    if let Some(address) = plan.http_address() {
-        if request.is_shared {
-            print(&share_page(&editor, address, plan.token_file())?);
-        } else {
-            print(&format!("status page: {}\n", page_url(address)));
+    let http = page_address(&ask)?;
+    match http {
+        Some(address) => {
+            // A unit of the user's own may run the manager without a token.
+            let has_token = !ask(&[TOKEN_FILE])?.is_empty();
+            print(&describe_page(address, plan.token_file().filter(|_| has_token).as_deref())?);
+            if request.is_shared {
+                print(&share_page(&editor, address)?);
+            }
         }
+        None => print(&format!("warning: there is no page: see {}\n", service.log_command())),
     }
     if let Some(webhook) = &request.webhook {
         print(&receiver::add_and_test(&editor, webhook, &|name| service.value_of(name))?);
     }
-    Ok(next_steps(&editor, plan.http_address())?)
+    Ok(next_steps(&editor, http)?)
 }
 
 fn print(text: &str) {
@@ -120,22 +125,14 @@ fn page_url(bound: SocketAddr) -> String {
     format!("http://{}/", listen::advertised_host(bound))
 }
 
-/// Makes alerts link to the shared page, unless they link elsewhere, and returns the lines that say
-/// how to open it.
-fn share_page(
-    editor: &FleetEditor<'_>,
-    bound: SocketAddr,
-    token_file: Option<&Path>,
-) -> Result<String> {
-    let url = page_url(bound);
-    let edited = editor.edit(|fleet| {
-        if fleet.page.url.is_none() {
-            fleet.set(&Selector::fleet(), &[Setting::new("page.url", &url)], None)?;
-        }
-        Ok(fleet.page.link_to(""))
-    })?;
+/// Asks the manager for the address of its page, if it has one.
+fn page_address(ask: &AskManager<'_>) -> Result<Option<SocketAddr>> {
+    Ok(ask(&[shared_page::REQUEST])?.parse().ok())
+}
 
-    let mut lines = format!("status page: {url}\n");
+/// Returns the lines that say how to open the page.
+fn describe_page(bound: SocketAddr, token_file: Option<&Path>) -> Result<String> {
+    let mut lines = format!("status page: {}\n", page_url(bound));
     if let Some(file) = token_file {
         // Output that doesn't go to a terminal often ends up in a log.
         let token = if io::stdout().is_terminal() { try_read(file) } else { None };
@@ -146,7 +143,21 @@ fn share_page(
         lines +=
             &format!("  log in with any user name, and as the password\n  the token {password}\n");
     }
-    lines += "  the page has no HTTPS, so don't forward its port to the internet\n";
+    Ok(lines)
+}
+
+/// Makes alerts link to the shared page, unless they link elsewhere, and returns notes about it.
+fn share_page(editor: &FleetEditor<'_>, bound: SocketAddr) -> Result<String> {
+    let url = page_url(bound);
+    let edited = editor.edit(|fleet| {
+        if fleet.page.url.is_none() {
+            fleet.set(&Selector::fleet(), &[Setting::new("page.url", &url)], None)?;
+        }
+        Ok(fleet.page.link_to(""))
+    })?;
+
+    let mut lines =
+        "  the page has no HTTPS, so don't forward its port to the internet\n".to_string();
     if let Some(link) = edited.output.filter(|link| *link != url) {
         let set = hint::manager(&format!("set --fleet page.url={url}"));
         lines += &format!("  alerts link to {link}; if that is out of date: {set}\n");
@@ -179,17 +190,4 @@ fn next_steps(editor: &FleetEditor<'_>, http: Option<SocketAddr>) -> Result<Stri
     }
     let invite = hint::manager("invite NAME --group SITE --public-address HOST:65434");
     Ok(format!("{text}To add a site:\n  {invite}\n"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_default_options_are_those_of_the_installed_services() {
-        let unit = include_str!("../../../../docs/packaging/tcpmon-manager.service");
-        assert!(unit.contains(&format!("\"TCPMON_MANAGER_ARGS={DEFAULT_OPTIONS}\"")));
-        let script = include_str!("../../../../docs/packaging/openrc");
-        assert!(script.contains(&format!("${{TCPMON_MANAGER_ARGS-{DEFAULT_OPTIONS}}}")));
-    }
 }
