@@ -143,7 +143,11 @@ impl Placements {
             on_host: self.on_host.clone(),
             lans: self.lans.clone(),
             anchored_elsewhere: self.anchored_elsewhere.clone(),
+            revoked: fleet.agents.iter().map(|agent| agent.name.clone()).collect(),
         };
+        // Every sighting of an agent tells whether it is revoked.
+        let any_target = fleet.targets.first();
+        learned.revoked.retain(|agent| any_target.is_some_and(|it| sighting(it, agent).is_revoked));
         let mut absent = self.by_address.clone();
         absent.retain(|_, placement| placement.is_set_aside);
         for at_address in keyed.chunk_by_mut(|a, b| a.0 == b.0) {

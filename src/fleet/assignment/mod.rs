@@ -15,6 +15,8 @@
 //!
 //! Otherwise it does. If that leaves nobody, the manager probes the target.
 //!
+//! Whichever row applies, a revoked agent keeps only the targets that have no other agent.
+//!
 //! A target is a group's own if its address is private, or if the group has a `token_file`. Row 5
 //! doesn't apply to an agent that has found the target's private address. Nor does row 4, if that
 //! agent already has this very check, and its secret is not certain.
@@ -38,13 +40,15 @@ use placement::{Placement, written_scope};
 /// An agent list that contains only the built-in agent.
 static BUILT_IN_ONLY: LazyLock<[Name; 1]> = LazyLock::new(|| [FleetAgent::built_in().name]);
 
-/// The agents of a target that names none, if the rules don't simply give it to all agents.
+/// The agents of a target, unless they are simply those that it names, or all agents.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Assignment {
     pub agents: Vec<Name>,
     /// Whether the agents are only trying whether they can reach the target, so that their failures
     /// don't make it down.
     pub is_trial: bool,
+    /// Whether a revoked agent was left out, in which case this also replaces a list of names.
+    omits_revoked: bool,
 }
 
 /// The rule of the table that decides whether an agent probes a target that names no agents.
@@ -202,7 +206,31 @@ impl<'f> Roster<'f> {
         if agents.is_empty() && self.has_fallback {
             agents.extend_from_slice(&*BUILT_IN_ONLY);
         }
-        Some(Assignment { agents, is_trial })
+        Some(Assignment { agents, is_trial, omits_revoked: false })
+    }
+
+    /// Takes the `revoked` agents out of the `assignment` of `target`, if it has others.
+    fn without_revoked(
+        &self,
+        target: &FleetTarget,
+        assignment: Option<Assignment>,
+        revoked: &[Name],
+    ) -> Option<Assignment> {
+        if revoked.is_empty() {
+            return assignment;
+        }
+        let mut agents = match assignment.as_ref().map(|it| &it.agents[..]).or(target.probers()) {
+            Some(agents) => agents.to_vec(),
+            None => self.candidates.iter().map(|it| it.agent.name.clone()).collect(),
+        };
+        let count = agents.len();
+        agents.retain(|agent| !revoked.contains(agent));
+        let is_active = |name: &Name| self.fleet.invited.iter().all(|agent| agent.name != *name);
+        if agents.len() == count || !agents.iter().any(is_active) {
+            return assignment;
+        }
+        let is_trial = assignment.is_some_and(|it| it.is_trial);
+        Some(Assignment { agents, is_trial, omits_revoked: true })
     }
 }
 
@@ -231,7 +259,10 @@ impl FleetTarget {
 
     /// Returns the agents that probe the target, or `None` if all of them do.
     pub fn assigned_agents(&self) -> Option<&[Name]> {
-        self.probers().or_else(|| Some(&self.derived.assignment.as_ref()?.agents))
+        match &self.derived.assignment {
+            Some(assignment) if assignment.omits_revoked => Some(&assignment.agents),
+            assignment => self.probers().or_else(|| Some(&assignment.as_ref()?.agents)),
+        }
     }
 
     pub fn probed_by(&self, agent: &Name) -> bool {
@@ -282,12 +313,14 @@ impl Fleet {
         let roster = Roster::of(self);
         let mut assignments = Vec::with_capacity(self.targets.len());
         let mut previous: Option<Arc<Assignment>> = None;
+        let revoked = placements.map_or_default(|placements| &placements.revoked[..]);
         for target in &self.targets {
             let placement = placements.and_then(|placements| placements.of(target));
             let assignment = match target.probers() {
                 Some(_) => None,
                 None => roster.assignment(target, placement),
             };
+            let assignment = roster.without_revoked(target, assignment, revoked);
             // Neighbours in the file tend to have the same agents, so they share one list.
             if assignment.is_some() && assignment.as_ref() != previous.as_deref() {
                 previous = assignment.clone().map(Arc::new);

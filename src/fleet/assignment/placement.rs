@@ -162,6 +162,8 @@ pub struct Placements {
     pub lans: Vec<Cidr>,
     /// The addresses that agents outside the manager's LAN have as anchors. They are not saved.
     pub(super) anchored_elsewhere: HashSet<String>,
+    /// The agents that are only placeholders, because their keys were revoked.
+    pub(super) revoked: Vec<Name>,
 }
 
 pub(super) fn key_of(target: &FleetTarget) -> String {
@@ -330,7 +332,7 @@ pub(super) fn add_name(names: &mut Vec<Name>, name: &Name) {
 
 /// One entry of the saved list. An entry without an address marks the list as written by a release
 /// that has these rules, and has the manager's `lans`, and the agents in them as `holders`. It
-/// also has the placement of the manager's `host`.
+/// also has the placement of the manager's `host`, and the `revoked` agents.
 #[derive(Default)]
 struct Saved {
     address: String,
@@ -340,19 +342,24 @@ struct Saved {
     placement: Placement,
     lans: Vec<Cidr>,
     host: Option<Placement>,
+    revoked: Vec<Name>,
 }
 
-object_fields!(Saved: address, agents or Vec::<Name>::new(), stage, placement as inline, lans or Vec::<Cidr>::new(), host);
+object_fields!(Saved: address, agents or Vec::<Name>::new(), stage, placement as inline, lans or Vec::<Cidr>::new(), host,
+    revoked or Vec::<Name>::new());
 
 impl Field for Placements {
     fn read(value: &Value<'_>) -> Result<Placements, String> {
         let mut placements = Placements::default();
-        for Saved { address, agents, stage, placement, lans, host } in Vec::<Saved>::read(value)? {
+        for Saved { address, agents, stage, placement, lans, host, revoked } in
+            Vec::<Saved>::read(value)?
+        {
             let placement = match stage {
                 _ if address.is_empty() => {
                     placements.is_current = stage.is_some();
                     placements.home = Placement::in_lan(placement.holders);
                     placements.lans = lans;
+                    placements.revoked = revoked;
                     placements.host = Placement { stage: Stage::Home, ..host.unwrap_or_default() };
                     continue;
                 }
@@ -377,6 +384,7 @@ impl Field for Placements {
             placement: Placement { holders: self.home.holders.clone(), ..UNTRIED.clone() },
             lans: self.lans.clone(),
             host: Some(self.host.clone()),
+            revoked: self.revoked.clone(),
             ..Saved::default()
         });
         json::array(out, addresses.chain(marker), |out, saved| saved.write(out));

@@ -462,7 +462,7 @@ fn a_loopback_address_stays_with_one_host() {
     for steps in [
         &[("++++.", ALL), ("+++++", "local"), ("++++c", "local")][..],
         &[("ccccc", ALL), ("c+.+c", "cabin porch"), ("+cc+c", "cabin porch")],
-        &[("+cccc", "attic"), ("-+++c", "attic"), ("r....", ALL)],
+        &[("+cccc", "attic"), ("-+++c", "attic"), ("r....", "cabin porch shop local")],
         // An agent that has never connected may be on the manager's host.
         &[("-++++", "attic local"), ("++++c", "local")],
     ] {
@@ -672,8 +672,8 @@ fn the_reason_admits_that_another_place_has_answered() {
 fn a_revoked_agent_neither_holds_an_address_nor_delays_the_search() {
     let mut play = Play::new(NAS);
     assert_eq!(play.see("x+-.x"), "cabin");
-    assert_eq!(play.see(".r..."), "attic cabin porch local?");
-    assert_eq!(play.see("xrx.x"), "attic cabin porch shop local?");
+    assert_eq!(play.see(".r..."), "attic porch local?");
+    assert_eq!(play.see("xrx.x"), "attic porch shop local?");
     assert_eq!(play.see("xr+xx"), "porch");
 }
 
@@ -843,5 +843,20 @@ fn a_misspelt_group_is_warned_about_if_it_keeps_a_target_from_an_agent() {
         let mut play = Play::new(&nas_at(address, &format!(r#""group": "{group}""#)));
         play.see("xxxxx");
         assert_eq!(play.warnings().contains("did you mean"), is_warned, "{address} in {group}");
+    }
+}
+
+#[test]
+fn a_revoked_agent_counts_only_for_a_target_without_another() {
+    for (keys, outcomes, expected) in [
+        ("", "pppr.", "attic cabin porch local"),
+        (r#", "group": "shop""#, "pppr.", "shop"),
+        (r#", "agents": ["cabin", "shop"]"#, "pppr.", "cabin"),
+        (r#", "agents": ["cabin", "shop"]"#, "prpr.", "cabin shop"),
+    ] {
+        let mut play = Play::new(&format!(r#"{{"name": "a", "address": "203.0.113.1:1"{keys}}}"#));
+        let before = probers(&play.fleet);
+        assert_eq!(play.see(outcomes), expected, "{keys}");
+        assert_eq!(play.see("ppppp"), before, "{keys}");
     }
 }

@@ -48,6 +48,31 @@ fn a_revoked_agent_stops_probing() {
     attic.stderr.line("refused: ");
 }
 
+#[test]
+fn a_revoked_agent_keeps_only_the_targets_that_have_no_other_agent() {
+    let site = Site::new(1);
+    let serving = serve(&site);
+    join(&site, "attic");
+    let status = |target, text| site.reading_until(&["status", target], text);
+    let add = |name: &str, setting: &str| {
+        let target = format!("{name}={}", site.ports[0]);
+        site.reading(&["add", &target, "--set", setting])
+    };
+    add("own", "agents=attic");
+    add("both", "agents=attic,local");
+    command(&site, "revoke", "attic");
+    status("t0", "probed by local, because");
+    status("both", "probed by local, because");
+    status("own", "probed by attic, because");
+
+    drop(serving);
+    let mut serving = site.serve(&LISTEN);
+    serving.listening();
+    assert!(site.reading(&["status", "t0"]).contains("probed by local, because"));
+    join(&site, "attic");
+    status("both", "probed by attic, local, because");
+}
+
 /// The test plays an agent that ignores what its manager says.
 #[test]
 fn a_revoked_agent_that_does_not_obey_is_cut_and_nothing_more_is_stored() {
