@@ -4,9 +4,10 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use super::Fleet;
 use crate::base::json::{Field, quote};
 use crate::base::text::needs_escaping;
-use crate::base::units::HttpUrl;
+use crate::base::units::{HttpUrl, parse_human_duration};
 use crate::config::parse_context::{ParseContext, scalar};
 use crate::config::schema::{Entry, Keys};
 use crate::config::{
@@ -58,7 +59,7 @@ impl Settings {
         keys.describe("packet loss that makes a target lossy: a percentage, by default 10 for ping and DNS. `0` turns the warning off");
         keys.key_or_empty("loss", &mut self.loss, read_percentage, u32::to_string);
         keys.describe("consecutive failures before a target is down");
-        keys.number("down_after", &mut self.down_after, RESULTS);
+        keys.key_or_empty("down_after", &mut self.down_after, read_down_after, u32::to_string);
         keys.describe("consecutive successes before it is up again");
         keys.number("up_after", &mut self.up_after, RESULTS);
         keys.describe(
@@ -148,7 +149,8 @@ pub struct PageSettings {
     /// The page title. Defaults to the program's name.
     pub title: Option<String>,
     pub note: String,
-    pub hide: Vec<Pattern>,
+    /// `None` stands for the default, which [`Fleet::hidden_patterns`] supplies.
+    pub hide: Option<Vec<Pattern>>,
     /// The address at which people open the status page, for links in alerts. It has no query.
     pub url: Option<HttpUrl>,
 }
@@ -157,6 +159,16 @@ impl PageSettings {
     /// Returns the address of the page at the relative `path`, or `None` without a `url`.
     pub fn link_to(&self, path: &str) -> Option<String> {
         Some(format!("{}/{path}", self.url.as_ref()?.to_link().trim_end_matches('/')))
+    }
+}
+
+impl Fleet {
+    /// Returns the patterns of the targets that the public page doesn't show.
+    pub(crate) fn hidden_patterns(&self) -> Vec<Pattern> {
+        self.page.hide.clone().unwrap_or_else(|| {
+            let with_token = self.groups.iter().filter(|group| group.token_file.is_some());
+            with_token.map(|group| Pattern::of_group(&group.name)).collect()
+        })
     }
 }
 
@@ -173,8 +185,10 @@ impl Entry for PageSettings {
         keys.validated_string("note", &mut self.note, expected, |text| {
             check_single_line(text, NOTE_LEN_MAX)
         });
-        keys.describe("targets that the public page does not show");
-        keys.string_list("hide", &mut self.hide, PATTERNS_MAX, TARGETS_EXPECTED);
+        keys.describe(
+            "targets that the public page does not show; by default the groups that have a token",
+        );
+        keys.string_list::<Pattern>("hide", &mut self.hide, PATTERNS_MAX, TARGETS_EXPECTED);
         keys.describe("the address at which people open the page; alerts then link to it");
         keys.key("url", &mut self.url, read_page_url, |url| quote(&url.to_string()));
         keys.comment(&mut self.comment);
@@ -216,6 +230,16 @@ pub(super) fn check_single_line(text: &str, len_max: usize) -> Result<String, St
     Ok(text.to_string())
 }
 
+fn read_down_after(cx: &mut ParseContext<'_, '_>) -> Option<u32> {
+    let text = scalar(cx.value);
+    let count = text.parse().ok();
+    if count.is_none() && parse_human_duration(&text).is_ok() {
+        cx.problem("this is a number of failures; write a time as \"outage_after\"");
+        return None;
+    }
+    cx.or_report(integer_in_range(count, RESULTS))
+}
+
 fn read_down_when(cx: &mut ParseContext<'_, '_>) -> Option<DownWhen> {
     let quorum = match &*scalar(cx.value) {
         "all" => Some(DownWhen::All),
@@ -238,6 +262,15 @@ mod tests {
     use super::*;
     use crate::config::schema::settings;
     use crate::fleet::edit::{Setting, with_settings};
+
+    #[test]
+    fn a_time_in_down_after_points_to_outage_after() {
+        for (value, is_time) in [("10m", true), ("2 hours", true), ("0", false), ("often", false)] {
+            let setting = [Setting::new("down_after", value)];
+            let error = with_settings(&Defaults::default(), &setting).unwrap_err();
+            assert_eq!(error.contains("outage_after"), is_time, "{error}");
+        }
+    }
 
     #[test]
     fn a_targets_own_settings_override_the_defaults() {

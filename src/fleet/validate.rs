@@ -208,7 +208,7 @@ impl Fleet {
         for (index, export) in self.export.iter().enumerate() {
             lists.push((format!("export[{index}].targets"), &export.targets));
         }
-        lists.push(("page.hide".to_string(), &self.page.hide));
+        lists.extend(self.page.hide.iter().map(|hide| ("page.hide".to_string(), hide)));
 
         let mut unmatched = Vec::new();
         for (path, patterns) in lists {

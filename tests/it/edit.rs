@@ -266,22 +266,30 @@ fn removing_a_target_that_has_never_been_up_mentions_its_data() {
 }
 
 #[test]
-fn a_new_webhook_gets_the_format_of_its_service_and_an_old_one_a_hint() {
+fn a_webhook_has_the_format_of_its_service_unless_another_was_chosen() {
     // No manager runs, so nothing is sent.
     let site = Site::new(1);
     write_fleet(&site);
+    fs::write(site.path("phone.url"), "https://ntfy.sh/a\n").unwrap();
     let mail = "webhook= smtp=smtp://127.0.0.1:1 from=a@example.org to=b@example.org";
     for (settings, body, hint) in [
         ("a webhook=https://ntfy.sh/${TOPIC}", "ntfy", ""),
         ("a webhook=https://ntfy.sh/other", "ntfy", ""),
-        ("a webhook=https://hooks.slack.com/a", "ntfy", "set alert:a body=slack"),
+        ("a webhook=https://api.telegram.org/bot1/sendMessage?chat_id=1", "telegram", ""),
+        ("a webhook=https://discord.com/api/webhooks/1/a", "discord", ""),
+        ("a webhook=https://discord.com/api/webhooks/1/a/slack", "slack", ""),
+        ("a webhook= webhook_file=phone.url", "ntfy", ""),
         ("a webhook=https://push.lan/a", "ntfy", "keeps the format ntfy"),
         ("a webhook=https://push.lan/b", "ntfy", ""),
+        ("a webhook=https://hooks.slack.com/a", "slack", ""),
         (&format!("a {mail}"), "", ""),
         ("a smtp= from= to= webhook=https://gotify.lan/message", "gotify", ""),
         ("e webhook=https://api.pushover.net/1/messages.json?token=t&user=u", "pushover", ""),
         ("b webhook=https://ntfy.sh/a body=json", "json", ""),
         ("b webhook=https://ntfy.sh/b", "json", "set alert:b body=ntfy"),
+        ("b webhook=https://hooks.slack.com/b", "json", "set alert:b body=slack"),
+        (r#"h webhook=https://ntfy.sh/h body={"a":"{{text}}"}"#, "***", ""),
+        ("h webhook=https://hooks.slack.com/h", "***", "keeps its template"),
         ("c webhook=https://slack-bridge.lan/", "", "gets the format json"),
         ("c webhook=https://slack-bridge.lan/message?token=t", "", ""),
         ("c webhook=https://ntfy.sh/c", "ntfy", ""),
@@ -293,7 +301,8 @@ fn a_new_webhook_gets_the_format_of_its_service_and_an_old_one_a_hint() {
         let words: Vec<&str> = line.split(' ').collect();
         let said = command(&site, &words).code(0).stdout.clone();
         assert!(
-            said.contains(hint) && said.contains("format") != hint.is_empty(),
+            said.contains(hint)
+                && (said.contains("format") || said.contains("template")) != hint.is_empty(),
             "{line}: {said}"
         );
         let listed = command(&site, &words[..2]).stdout;
@@ -302,6 +311,31 @@ fn a_new_webhook_gets_the_format_of_its_service_and_an_old_one_a_hint() {
             !body.is_empty(),
             "{line}: {listed}"
         );
+    }
+}
+
+#[test]
+fn an_edit_names_the_groups_with_a_token_that_it_makes_public() {
+    let site = Site::new(1);
+    site.write_fleet(
+        r#"{"groups": [{"name": "bank", "token_file": "a"}, {"name": "shop", "token_file": "b"}],
+            "targets": ["web h:1", {"name": "till", "address": "h:2", "group": "shop"}]}"#,
+    );
+    for (line, public) in [
+        ("set --fleet page.hide=web", Some("bank, shop")),
+        ("set web title=Web", None),
+        ("set --fleet page.hide=t*", Some("bank")),
+        ("set --fleet page.hide=group:*", None),
+        ("set --fleet page.hide=[]", Some("bank, shop")),
+        ("set group:firm token_file=firm.token", Some("firm")),
+        ("set --fleet page.hide=", None),
+        ("set group:club token_file=club.token", None),
+        ("set group:shop token_file=", Some("shop")),
+    ] {
+        let words: Vec<&str> = line.split(' ').collect();
+        let said = command(&site, &words).code(0).stdout.clone();
+        let named = said.split_once("see the targets of ").and_then(|(_, it)| it.split(';').next());
+        assert_eq!(named, public, "{line}: {said}");
     }
 }
 

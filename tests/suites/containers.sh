@@ -2,6 +2,7 @@
 # Runs the documented compose commands with Podman on two emulated hosts, then a rebuild and the recipe for archives
 # Needs: root namespaces mounts podman podman-compose runc netavark aardvark-dns debootstrap dpkg-dev dnsmasq-base iproute2 iptables openssl curl git python3
 # The base images are stand-ins, made with debootstrap and this machine's Rust. IMAGES=DIR keeps them for the next time.
+# BINS=DIR has static programs for the images, which then compile nothing.
 # PREVIOUS=DIR names the programs of the previous release, which are otherwise built from git. STORAGE=overlay is much
 # faster than the default, vfs, where it works.
 set -eu
@@ -67,6 +68,12 @@ page() { on "$1" curl -fsS --max-time 5 -u "any:${token:-}" "$2"; }
 start_nas() {
     on phone python3 -m http.server --directory "$dir/bin" 445 >/dev/null 2>&1 &
 }
+# add_programs FROM TO: lays out the files that the images take from an archive.
+add_programs() {
+    mkdir -p "$2/bin" "$2/share/doc/tcpmon"
+    cp "$1/tcpmon-agent" "$1/tcpmon-manager" "$2/bin"
+    cp docs/LICENSE "$2/share/doc/tcpmon"
+}
 packaging=docs/packaging/README.md
 
 build_network
@@ -74,6 +81,10 @@ trap 'for host in home mum; do on $host podman rm --all --force >/dev/null 2>&1;
 start_nas
 mkdir "$dir/clone"
 git ls-files -z | tar -c --null -T - | tar -x -C "$dir/clone"
+if [ -n "${BINS:-}" ]; then
+    rm "$dir/clone/Cargo.toml" "$dir/clone/.dockerignore"
+    add_programs "$BINS" "$dir/clone"
+fi
 cd "$dir/clone"
 import_images home >>"$log"
 
@@ -116,6 +127,11 @@ manager add mum-router=192.168.2.1 shop=https://shop.example.org --group mum >>"
 manager set shop cert=trusted >>"$log"
 expect "the agent pings" soon has_state mum-router up
 expect "the agent verifies a certificate" soon has_state shop up
+public_view() { on home curl -fsS http://127.0.0.1:65430/; }
+expect "the public view has the site" soon prints mum-router public_view
+manager set group:mum token_file=mum.token >>"$log"
+expect "it loses a group that has a token" soon not prints mum-router public_view
+expect "it keeps the others" prints nas public_view
 expect "the agent is on its image's PATH" on mum podman exec tcpmon-agent tcpmon-agent --status
 
 on home podman stop tcpmon >>"$log"
@@ -138,9 +154,7 @@ on home podman images --format '{{.Repository}} {{.Size}}' | grep -E 'manager|ag
 
 on home podman rm --all --force >>"$log"
 on home podman volume rm tcpmon >>"$log"
-mkdir -p "$dir/archive/bin" "$dir/archive/share/doc/tcpmon"
-cp "$previous/tcpmon-agent" "$previous/tcpmon-manager" "$dir/archive/bin"
-cp docs/LICENSE "$dir/archive/share/doc/tcpmon"
+add_programs "$previous" "$dir/archive"
 cp docs/packaging/Containerfile "$dir/archive"
 cd "$dir/archive"
 expect "an archive of the previous release builds" run_documented home "$dir/clone/$packaging" 'build .*manager'

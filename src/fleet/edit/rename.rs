@@ -79,7 +79,7 @@ impl Fleet {
         let windows = self.maintenance.iter_mut().map(|window| &mut window.targets);
         let alerts = self.alerts.iter_mut().map(|rule| &mut rule.targets);
         let exports = self.export.iter_mut().map(|rule| &mut rule.targets);
-        windows.chain(alerts).chain(exports).chain([&mut self.page.hide])
+        windows.chain(alerts).chain(exports).chain(&mut self.page.hide)
     }
 }
 

@@ -10,7 +10,7 @@ use crate::base::sort::CompactSort;
 use crate::config::find_written;
 use crate::config::parse_context::Problem;
 use crate::config::schema::{Entry, redacted_members, settings};
-use crate::fleet::{Fleet, FleetTarget};
+use crate::fleet::{Fleet, FleetTarget, PageSettings};
 use crate::model::script::preset::Preset;
 
 /// The top-level keys that hold lists of entries, each with its section.
@@ -117,7 +117,8 @@ impl Fleet {
             Section::Fleet => {
                 let mut rows = table_rows("", &self.top_level());
                 rows.retain(|row| !is_list(&row.key) && !matches!(&*row.key, "defaults" | "page"));
-                rows.extend(table_rows("page.", &self.page));
+                let page = PageSettings { hide: Some(self.hidden_patterns()), ..self.page.clone() };
+                rows.extend(table_rows("page.", &page));
                 rows.extend(table_rows("defaults.", &defaults));
                 rows
             }

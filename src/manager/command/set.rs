@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::json::{self, Object};
-use crate::base::text::limit_lines;
+use crate::base::text::{Join, limit_lines};
 use crate::base::units::pluralize;
 use crate::config::PATTERNS_MAX;
 use crate::fleet::Fleet;
@@ -16,6 +16,7 @@ use crate::manager::command::editor::{Edited, FleetEditor, JSON, escaped_lines};
 use crate::manager::command::secret_file;
 use crate::manager::fleet_file;
 use crate::manager::fleet_file::webhook_format::{self, Advice};
+use crate::model::maintenance::{Pattern, any_matches, selects_group};
 use crate::model::{CheckKind, Name, TargetAddress};
 use crate::sys::cli::{Args, EarlyExit, Program};
 
@@ -126,7 +127,9 @@ pub(super) fn apply(
     select: impl Fn(&Fleet) -> Vec<Selector>,
     settings: &[Setting],
 ) -> Result<Edited<SetOutcome>> {
-    let settings = &secret_file::move_secrets(editor, &select, &with_implied(settings))?;
+    let mut settings = with_implied(settings);
+    settings.extend(replaced_format(editor, &select, &settings));
+    let settings = &secret_file::move_secrets(editor, &select, &settings)?;
     let lacks_format =
         has_value(settings, &["webhook", "webhook_file"]) && !has_key(settings, "body");
     let is_rename = has_key(settings, "name");
@@ -150,6 +153,7 @@ pub(super) fn apply(
         }
         let mut outcome = SetOutcome { changes, hints: hints(&before, fleet) };
         outcome.hints.extend(exclusion_hints(editor, &before, fleet));
+        outcome.hints.extend(publicity_hint(&before, fleet, has_key(settings, "page.hide")));
         if lacks_format {
             choose_formats(&before, fleet, fleet_file::base_dir(&editor.path), &mut outcome)?;
         }
@@ -237,6 +241,25 @@ fn with_implied(settings: &[Setting]) -> Vec<Setting> {
     all
 }
 
+/// Returns the `body` that has to change together with the URL of the selected receivers. It is part
+/// of the same edit, because the new URL may be invalid for the old format.
+fn replaced_format(
+    editor: &FleetEditor<'_>,
+    select: impl Fn(&Fleet) -> Vec<Selector>,
+    settings: &[Setting],
+) -> Option<Setting> {
+    if !has_value(settings, &["webhook", "webhook_file"]) || has_key(settings, "body") {
+        return None;
+    }
+    let fleet = fleet_file::read(&editor.path).ok()?;
+    let selector = select(&fleet).pop().filter(|it| it.section == Section::Alert)?;
+    let rules = fleet.find(&selector).ok()?.into_iter().map(|index| &fleet.alerts[index]);
+    let mut formats = rules.map(|rule| webhook_format::replacement(rule, settings, &fleet.base));
+    let first = formats.next()??;
+    let is_unanimous = formats.all(|format| format.as_ref() == Some(&first));
+    is_unanimous.then(|| Setting::new("body", &first.to_string()))
+}
+
 /// Follows the [`Advice`] for each receiver that an edit has changed.
 fn choose_formats(
     before: &Fleet,
@@ -291,6 +314,37 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
         }
     }
     hints
+}
+
+/// Names the groups that the public page shows although they have a token, or had one until this edit.
+/// Unless the edit `sets_list`, that is only news for a group that has gained or lost its token.
+fn publicity_hint(before: &Fleet, after: &Fleet, sets_list: bool) -> Option<String> {
+    let mut hidden = after.hidden_patterns();
+    let mut public = Vec::new();
+    for (index, group) in after.groups.iter().enumerate() {
+        let has_token = group.token_file.is_some();
+        let had_token = before.groups.get(index).is_some_and(|old| old.token_file.is_some());
+        let is_concerned = if sets_list { has_token } else { has_token != had_token };
+        if is_concerned && !hides_group(&hidden, &group.name, after) {
+            public.push(&group.name);
+        }
+    }
+    if public.is_empty() {
+        return None;
+    }
+    hidden.extend(public.iter().map(|group| Pattern::of_group(group)));
+    let command = hint::manager(&format!("set --fleet page.hide={}", hidden.iter().join(",")));
+    Some(format!(
+        "with --http-public, everyone can see the targets of {}; to hide them, run: {command}",
+        public.iter().join(", ")
+    ))
+}
+
+/// Returns whether `hidden` covers `group` itself, or each of its targets.
+fn hides_group(hidden: &[Pattern], group: &Name, fleet: &Fleet) -> bool {
+    let targets = fleet.targets.iter().filter(|target| target.group.as_ref() == Some(group));
+    let mut targets = targets.map(|target| any_matches(hidden, target.name_and_group())).peekable();
+    selects_group(hidden, group) || (targets.peek().is_some() && targets.all(|is_hidden| is_hidden))
 }
 
 /// Returns lines about the agents that an edit leaves out.

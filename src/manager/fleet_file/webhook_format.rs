@@ -1,6 +1,6 @@
 //! Chooses the format of a webhook from its URL, and points out a format that may not fit.
 //!
-//! Commands write their choice into the fleet file, so that it doesn't change with the URL.
+//! Commands write their choice into the fleet file, so that only an edit changes it.
 
 use std::path::Path;
 
@@ -11,12 +11,40 @@ use crate::base::units::HttpUrl;
 use crate::fleet::Fleet;
 use crate::fleet::edit::{Setting, with_settings};
 use crate::manager::fleet_file::{KeyFiles, try_read};
-use crate::model::alert::{AlertRule, DeliveryMethod, Endpoint, PayloadFormat};
+use crate::model::alert::{AlertRule, DeliveryMethod, Endpoint, PayloadFormat, UrlTemplate};
 use crate::sys::environment;
 
 /// Returns the list of everything that `body` can be.
 pub fn choices() -> String {
     format!("{} or a template", PayloadFormat::names().join(", "))
+}
+
+/// Returns the format that replaces the `body` of `rule` if `settings` move it to another service.
+///
+/// A template stays, and so does a format that the user has preferred to that of the old URL. If the
+/// old URL has no known format, as on a server of one's own, `body` is taken to name it.
+pub fn replacement(rule: &AlertRule, settings: &[Setting], base: &Path) -> Option<PayloadFormat> {
+    let format = rule.format().filter(|format| !rule.infers_format && format.name().is_some())?;
+    let old_url = url_of(rule, base, &|_| None);
+    if old_url.as_ref().and_then(PayloadFormat::of_service).is_some_and(|old| old != *format) {
+        return None;
+    }
+    let url = settings.iter().find_map(|Setting { key, value }| match key.as_str() {
+        "webhook" => resolve(&value.parse().ok()?, &|_| None),
+        "webhook_file" => read_url(&base.join(value)),
+        _ => None,
+    })?;
+    expected_format(&url, old_url.as_ref()).filter(|expected| expected != format)
+}
+
+/// Returns the known format of `url`, which replaces `old_url`.
+fn expected_format(url: &HttpUrl, old_url: Option<&HttpUrl>) -> Option<PayloadFormat> {
+    // A receiver that has worked so far is no Gotify because of a new token.
+    if old_url.is_some_and(|old| old.address.host == url.address.host) {
+        PayloadFormat::of_service(url)
+    } else {
+        PayloadFormat::of_typed_url(url)
+    }
 }
 
 /// What to do about the format of a receiver that has been given a URL, but no `body`.
@@ -32,20 +60,13 @@ pub fn advise(old: Option<&AlertRule>, rule: &AlertRule, base: &Path) -> Option<
     let format = rule.format()?;
     let url = url_of(rule, base, &|_| None)?;
     let old = old.filter(|old| old.format().is_some());
-    let is_same_host = old
-        .and_then(|old| url_of(old, base, &|_| None))
-        .is_some_and(|it| it.address.host == url.address.host);
+    let old_url = old.and_then(|old| url_of(old, base, &|_| None));
+    let is_same_host = old_url.as_ref().is_some_and(|it| it.address.host == url.address.host);
     let current = format.name().map_or("its template".into(), |it| format!("the format {it}"));
     let verb = if rule.infers_format { "gets" } else { "keeps" };
     let entry = format!("alert:{name}");
 
-    // A receiver that has worked so far is no Gotify because of a new token.
-    let expected = if is_same_host {
-        PayloadFormat::of_service(&url)
-    } else {
-        PayloadFormat::of_typed_url(&url)
-    };
-    let Some(expected) = expected else {
+    let Some(expected) = expected_format(&url, old_url.as_ref()) else {
         let is_unchanged = old.and_then(AlertRule::format) == Some(format);
         if is_same_host || (is_unchanged && *format == PayloadFormat::detect(&url)) {
             return None;
@@ -97,19 +118,25 @@ pub(super) fn infer_formats(fleet: &mut Fleet, secret_files: KeyFiles) {
     }
 }
 
-/// Returns a webhook's URL. A digit stands in for each variable that `environment` lacks, because
-/// only the manager may know its value.
+/// Returns a webhook's URL.
 fn url_of(rule: &AlertRule, base: &Path, environment: Environment<'_>) -> Option<HttpUrl> {
-    let endpoint: Endpoint<HttpUrl> = match &rule.method {
-        DeliveryMethod::Webhook { url, .. } => {
-            url.resolve(&|name| environment(name).or_else(|| Some("1".to_string()))).ok()?
-        }
-        DeliveryMethod::WebhookFile { file, .. } => {
-            let path = Some(base.join(file)).filter(|path| path.is_file())?;
-            encoding::single_value(&try_read(&path)?).ok()?.parse().ok()?
-        }
-        DeliveryMethod::Run(_) | DeliveryMethod::Mail(_) => return None,
-    };
+    match &rule.method {
+        DeliveryMethod::Webhook { url, .. } => resolve(url, environment),
+        DeliveryMethod::WebhookFile { file, .. } => read_url(&base.join(file)),
+        DeliveryMethod::Run(_) | DeliveryMethod::Mail(_) => None,
+    }
+}
+
+/// Expands the variables in `url`. A digit stands in for each one that `environment` lacks, because
+/// only the manager may know its value.
+fn resolve(url: &UrlTemplate<HttpUrl>, environment: Environment<'_>) -> Option<HttpUrl> {
+    let endpoint = url.resolve(&|name| environment(name).or_else(|| Some("1".to_string())));
+    Some(endpoint.ok()?.url)
+}
+
+fn read_url(path: &Path) -> Option<HttpUrl> {
+    let bytes = try_read(Some(path).filter(|path| path.is_file())?)?;
+    let endpoint: Endpoint<HttpUrl> = encoding::single_value(&bytes).ok()?.parse().ok()?;
     Some(endpoint.url)
 }
 

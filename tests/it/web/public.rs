@@ -91,6 +91,44 @@ fn other_sites_can_embed_badges_that_everyone_sees() {
 }
 
 #[test]
+fn a_group_with_a_token_is_hidden_unless_the_page_has_a_list() {
+    let (site, _agent) = site(r#","groups":[{"name":"shop","token_file":"shop.token"}]"#);
+    let (_manager, http) = serve_with_token(&site, &["--http-public"]);
+    get(http, "/badge/t1.svg").status(200);
+    get(http, "/badge/t0.svg").status(404);
+    for (list, status) in [("[]", 200), ("", 404), ("t1", 200)] {
+        run(&mut site.reading_command(&["set", "--fleet", &format!("page.hide={list}")])).code(0);
+        until(list, || (get(http, "/badge/t0.svg").status == status).then_some(()));
+    }
+}
+
+#[test]
+fn the_service_creates_its_token_and_needs_it_on_loopback_too() {
+    let (site, _agent) = site("");
+    let file = site.path("manager/page.token");
+    let mut tokens = Vec::new();
+    for (options, is_deleted) in [
+        (&[][..], false),
+        (&[], true),
+        // As `up --share` of 0.13.0 has left them.
+        (&["--http-token-file", file.to_str().unwrap()], false),
+    ] {
+        let mut command = site.manager(&["serve", "--listen", "0", "--http", "127.0.0.1:0"]);
+        let mut manager = Running::start(command.args(options).env("TCPMON_MANAGER_ARGS", ""));
+        let http = http_of(&mut manager);
+        get(http, "/healthz").status(200);
+        get(http, "/").status(401);
+        let bearer = format!("Bearer {}", fs::read_to_string(&file).unwrap().trim());
+        get_with(http, "/", &[("Authorization", &bearer)]).status(200);
+        tokens.push(bearer);
+        if is_deleted {
+            fs::remove_file(&file).unwrap();
+        }
+    }
+    assert!(tokens[0] == tokens[1] && tokens[1] != tokens[2]);
+}
+
+#[test]
 fn a_target_that_leaves_a_hidden_group_leaves_its_outages_there() {
     let (site, _agent) = site(r#","groups":[{"name":"shop"}],"page":{"hide":["group:shop"]}"#);
     let (_manager, http) = serve_with_token(&site, &["--http-public"]);

@@ -82,11 +82,12 @@ impl DisplayNames {
         let targets = &fleet.targets;
         let mut public_names = HashMap::new();
         let mut fleet_names = HashMap::new();
+        let hidden = fleet.hidden_patterns();
         for target in targets {
-            if any_matches(&fleet.page.hide, target.name_and_group()) {
+            let Some(name) = public_name(target) else { continue };
+            if any_matches(&hidden, target.name_and_group()) {
                 continue;
             }
-            let Some(name) = public_name(target) else { continue };
             if name != target.name {
                 fleet_names.insert(name.clone(), target.name.clone());
             }
@@ -99,7 +100,7 @@ impl DisplayNames {
         public_targets.compact_sort_by_key(|&position| &public_names[&targets[position].name]);
 
         DisplayNames {
-            part: Selection::except(&fleet.page.hide),
+            part: Selection::except(&hidden),
             fleet,
             all_targets,
             public_targets,
