@@ -10,7 +10,7 @@ use tcpmon::fleet::KeyRule;
 use tcpmon::sys::clock;
 use tcpmon::testing::{ManagerOptions, Shared};
 
-use super::support::{Finished, Running, Site, program, run, run_with, until};
+use super::support::{Finished, Running, Site, own_loopback, program, run, run_with, until};
 
 const LISTEN: [&str; 2] = ["--listen", "127.0.0.1:0"];
 
@@ -525,4 +525,23 @@ fn a_piped_menu_waits_until_a_closed_port_is_down() {
     let (_, results) = done.code(0).stdout.split_once("menu> 3").unwrap();
     let row = results.lines().find(|line| line.starts_with("db ")).unwrap();
     assert!(row.contains(" down "), "{results}");
+}
+
+#[test]
+fn the_menu_says_what_a_loaded_file_still_needs() {
+    let site = Site::new(1);
+    let absent = format!("{}:9", own_loopback());
+    site.write_fleet(&format!(
+        r#"{{"agents": [{{"name": "desk", "address": "{absent}"}}],
+            "targets": ["web {absent}", "backup heartbeat:1d"]}}"#
+    ));
+    let said = run_with(&mut site.manager(&[]), "status web\n4\n");
+    said.code(0).stdout_has("no contact with the agent desk");
+    said.stdout_has(&format!("tcpmon-agent --listen {absent}"));
+    said.stdout_has("no port for the check-ins of backup").stdout_has("--http");
+    let promises = |line: &str| line.starts_with("web ") && line.contains("first result");
+    assert!(!said.stdout.lines().any(promises), "{said}");
+
+    let with_port = run_with(&mut site.manager(&["--http", "127.0.0.1:0"]), "4\n");
+    assert!(!with_port.code(0).stdout.contains("no port"), "{with_port}");
 }

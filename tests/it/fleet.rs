@@ -181,8 +181,7 @@ fn an_agent_that_leaves_the_fleet_stops_probing() {
     there.stderr.line("applied: 0 targets");
     manager.stderr.line("agent there was removed from the fleet: it has stopped probing");
     // The other agent has a thread of its own, so its line may come before or after this one.
-    let away =
-        "agent yonder was removed from the fleet: there is no contact with it, so it keeps probing";
+    let away = "agent yonder was removed from the fleet: there is no contact with it, so it was not told to stop";
     until("yonder to be removed, too", || manager.stderr.seen().contains(away).then_some(()));
     let (_yonder, _) = site.agent("yonder", &yonder_at.to_string());
     // Back in the fleet, they probe again, and the manager fetches the records that they kept.

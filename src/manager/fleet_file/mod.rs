@@ -273,7 +273,7 @@ mod tests {
                 none,
                 "",
                 Some(
-                    ":1:68: agents[0].key_file: read key file none.key: no such file or directory",
+                    ":1:68: agents[0].key_file: read key file none.key: no such file or directory; restore it, or create a new key with: tcpmon-manager keygen --out none.key",
                 ),
             ),
         ] {

@@ -332,11 +332,22 @@ pub fn remarks(
         && target.rows.iter().all(|row| row.at.is_none())
         && describe_missing_agents(target, agents).is_none()
     {
-        let within = target.rows.iter().map(|row| row.first_within).min();
-        remarks.extend(within.map(|wait| format!("first result within {}", format_duration(wait))));
+        remarks.extend(describe_wait(target, agents));
     }
     remarks.extend(certificate_remarks(target, now, zone));
     remarks
+}
+
+/// Says when to expect a target's first result, unless none of its agents could be reached.
+fn describe_wait(target: &TargetStatus<'_>, agents: &[impl Borrow<AgentStatus>]) -> Option<String> {
+    let within = target.rows.iter().map(|row| row.first_within).min()?;
+    let probers = agents.iter().map(Borrow::borrow);
+    let absent =
+        probers.filter(|it| it.link_error().is_some() && target.row_of(&it.name).is_some());
+    if absent.count() == target.rows.len() {
+        return Some(NO_CONTACT.to_string());
+    }
+    Some(format!("first result within {}", format_duration(within)))
 }
 
 /// Returns whether a warning about a target's certificate is open, even if it is silenced.

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use super::{Account, exists, sync_parent, write_new};
 use crate::base::error::{Context, Error, ErrorKind, Result};
+use crate::base::hint;
 use crate::base::units::format_size;
 use crate::model::Name;
 use crate::model::key::{self, Key, SECRET_LEN};
@@ -173,6 +174,19 @@ pub enum KeyHolder {
 }
 
 impl KeyHolder {
+    fn missing_file_remedy(&self, path: &Path) -> String {
+        match self {
+            KeyHolder::Agent => {
+                "on the manager's host, tcpmon-manager keygen --agent NAME creates it".to_string()
+            }
+            KeyHolder::ManagerOf(_) => {
+                let arguments = ["--out", &path.to_string_lossy()];
+                let command = hint::command("tcpmon-manager keygen", &arguments);
+                format!("restore it, or create a new key with: {command}")
+            }
+        }
+    }
+
     /// Returns the keys to use for a connection between an agent and a manager. On a manager, this
     /// derives the agent's keys from any master keys.
     ///
@@ -216,7 +230,11 @@ struct KeyFileState {
 impl KeyFile {
     /// Reads the file for the first time. Fails if it is unusable or contains no keys.
     pub fn open(path: PathBuf, holder: KeyHolder) -> Result<KeyFile> {
-        let keys = holder.link_keys(&path, read_keys(&path)?)?;
+        let keys = read_keys(&path).map_err(|error| match path.try_exists() {
+            Ok(false) => Error::new(format!("{error}; {}", holder.missing_file_remedy(&path))),
+            _ => error,
+        })?;
+        let keys = holder.link_keys(&path, keys)?;
         let state = KeyFileState { keys, problem: None };
         Ok(KeyFile { path, holder, state: Mutex::new(state) })
     }

@@ -27,6 +27,12 @@ impl AgentStatus {
         self.is_muted.then_some(cause)
     }
 
+    /// Returns why there is no contact with the agent, once a connection has failed or ended.
+    pub fn link_error(&self) -> Option<&str> {
+        let link = self.link.as_ref().filter(|link| link.is_away())?;
+        Some(link.last_error.as_str()).filter(|error| !error.is_empty())
+    }
+
     /// Names all symptoms of a poor line, as in `packet loss and high latency`.
     pub fn name_symptoms(&self) -> Option<String> {
         let names =

@@ -132,7 +132,7 @@ impl Link {
 
         if !can_configure {
             self.close_absence();
-            self.end_after_leaving("there is no contact with it, so it keeps probing");
+            self.end_after_leaving("there is no contact with it, so it was not told to stop");
             return;
         }
         self.set_targets(Vec::new());

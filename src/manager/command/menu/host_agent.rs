@@ -252,6 +252,26 @@ impl Menu<'_> {
         Some(HostAgent { name, address, is_in_use: false })
     }
 
+    /// Says how to start the agents that the fleet expects on this host, and that can't be reached.
+    pub(super) fn mention_absent_agents(&self, console: &mut Console<'_>) -> io::Result<()> {
+        let Some(core) = self.core else { return Ok(()) };
+        let fleet = core.fleet();
+        let now = core.now();
+        let statuses = core.board().agent_statuses(now);
+        for status in &statuses {
+            let Some(agent) = fleet.agent(&status.name) else { continue };
+            let Some((address, error)) = loopback_address(agent).zip(status.link_error()) else {
+                continue;
+            };
+            let command = start_command(address, fleet.key_file_of(agent).is_some());
+            console.print_lines([
+                format!("There is no contact with the agent {}: {error}", agent.name),
+                format!("If it isn't running, start it in another terminal: {command}"),
+            ])?;
+        }
+        Ok(())
+    }
+
     /// Warns about the agents that the fleet file at `previous_path` had, and that the current one lacks.
     pub(super) fn warn_of_dropped_agents(
         &self,
@@ -270,6 +290,19 @@ impl Menu<'_> {
             format!("To get them back, type 1 and load {} again.", previous_path.display()),
         ])
     }
+}
+
+/// Returns the command that starts an agent at a loopback `address`.
+fn start_command(address: &HostPort, has_key: bool) -> String {
+    let mut options = Vec::new();
+    if !AGENT_LISTENS_ON.ends_with(&format!(":{}", address.port)) {
+        let listen = address.literal().map_or(address.port.to_string(), |it| it.to_string());
+        options.push(format!("--listen {}", hint::quote(&listen)));
+    }
+    if has_key {
+        options.push("--key-file FILE".to_string());
+    }
+    hint::agent(&options.join(" ")).trim_end().to_string()
 }
 
 /// Adds `agent` to `fleet`. If it `takes_over`, the manager stops probing, unless the fleet has

@@ -11,7 +11,8 @@ use crate::base::json::{self, Kind};
 use crate::base::sort::CompactSort;
 use crate::base::text;
 use crate::fleet::edit::{Section, Selector, Setting};
-use crate::fleet::{Fleet, FleetTarget, KeyRule, parse_fleet};
+use crate::fleet::{Fleet, FleetAgent, FleetTarget, KeyRule, parse_fleet};
+use crate::manager::board::MAX_LISTED_NAMES;
 use crate::manager::command::editor::{Caller, FleetEditor};
 use crate::manager::command::list_file::{List, describe_problems, lacks_targets};
 use crate::manager::command::{add, args, chosen_file, control_client, editor, validate};
@@ -114,9 +115,25 @@ impl Menu<'_> {
                 console
                     .print_line("It has no targets yet. To add one, type: add NAME=HOST:PORT")?;
             }
-            self.print_warnings(console, path)?;
+            self.print_caveats(console, path)?;
         }
         Ok(Attempt::Done)
+    }
+
+    /// Prints what the user must know about the file at `path`, which has just been loaded: its
+    /// warnings, and whether its heartbeats lack a port.
+    pub(super) fn print_caveats(&self, console: &mut Console<'_>, path: &Path) -> io::Result<()> {
+        self.print_warnings(console, path)?;
+        let Some(core) = self.core.filter(|core| core.http_address().is_none()) else {
+            return Ok(());
+        };
+        let built_in = FleetAgent::built_in().name;
+        let mut targets = core.fleet().targets.clone();
+        targets.retain(|target| target.probed_by(&built_in) && !target.paused);
+        let names = editor::heartbeat_names(&targets);
+        let Some(list) = text::list_if_any(&names, MAX_LISTED_NAMES) else { return Ok(()) };
+        console.print_line(&format!("The manager has no port for the check-ins of {list}."))?;
+        console.print_outcome(editor::heartbeat_urls(&names[..1], self.ask))
     }
 
     /// Prints the warnings that `validate` has for the fleet file at `path`.

@@ -93,7 +93,7 @@ impl Menu<'_> {
             }
             Some(list) => self.import(console, &list, import::Named::AtStart),
             None => match self.core.and_then(|core| core.fleet_path()) {
-                Some(path) => self.print_warnings(console, &path),
+                Some(path) => self.print_caveats(console, &path),
                 None => Ok(()),
             },
         };
@@ -184,6 +184,7 @@ impl Menu<'_> {
         // Take the notices last, because the summary may have waited for agents to send their results.
         self.print_notices(console)?;
         console.print_lines(summary.lines())?;
+        self.mention_absent_agents(console)?;
         if self.core.is_some_and(|core| core.load_error().is_some()) {
             console.print_line("The file has a mistake, so its previous version is in use. Type status for details.")?;
         }
