@@ -315,6 +315,29 @@ fn a_webhook_has_the_format_of_its_service_unless_another_was_chosen() {
 }
 
 #[test]
+fn secret_headers_stay_behind_when_a_webhook_moves_to_another_host() {
+    let site = Site::new(1);
+    for (settings, kept) in [
+        ("webhook=https://old.lan/b", "Accept Authorization X-Key"),
+        ("webhook=${URL}", "Accept Authorization X-Key"),
+        ("webhook=https://new.lan/a", "Accept"),
+        ("webhook=https://hooks.slack.com/a body=slack", "Accept"),
+        ("webhook=https://new.lan/a headers.authorization=new", "Accept authorization"),
+    ] {
+        site.write_fleet(
+            r#"{"alerts": [{"name": "a", "webhook": "https://old.lan/a",
+                "headers": {"Accept": "*/*", "Authorization": "old", "X-Key": "${KEY}"}}]}"#,
+        );
+        let words: Vec<&str> = ["set", "alert:a"].into_iter().chain(settings.split(' ')).collect();
+        let said = command(&site, &words).code(0).stdout.clone();
+        assert_eq!(said.contains("set them again"), !kept.contains("X-Key"), "{said}");
+        let listed = command(&site, &words[..2]).stdout;
+        let names = listed.split_whitespace().filter_map(|word| word.strip_prefix("headers."));
+        assert_eq!(names.collect::<Vec<_>>().join(" "), kept, "{settings}");
+    }
+}
+
+#[test]
 fn an_edit_names_the_groups_with_a_token_that_it_makes_public() {
     let site = Site::new(1);
     site.write_fleet(

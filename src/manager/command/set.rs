@@ -24,6 +24,8 @@ use crate::sys::cli::{Args, EarlyExit, Program};
 const SETTINGS_MAX: usize = 256;
 /// Maximum number of changes that are printed as text. Any others are only counted.
 const LISTED_CHANGES_MAX: usize = 40;
+const DROPPED_HEADERS: &str =
+    "secret headers don't follow a webhook to another host; if it needs them, set them again";
 
 pub(super) const SET: Program = Program {
     name: "tcpmon-manager set",
@@ -128,7 +130,9 @@ pub(super) fn apply(
     settings: &[Setting],
 ) -> Result<Edited<SetOutcome>> {
     let mut settings = with_implied(settings);
-    settings.extend(replaced_format(editor, &select, &settings));
+    let following = follow_webhook(editor, &select, &settings).unwrap_or_default();
+    let drops_headers = following.iter().any(|setting| setting.key != "body");
+    settings.extend(following);
     let settings = &secret_file::move_secrets(editor, &select, &settings)?;
     let lacks_format =
         has_value(settings, &["webhook", "webhook_file"]) && !has_key(settings, "body");
@@ -154,6 +158,9 @@ pub(super) fn apply(
         let mut outcome = SetOutcome { changes, hints: hints(&before, fleet) };
         outcome.hints.extend(exclusion_hints(editor, &before, fleet));
         outcome.hints.extend(publicity_hint(&before, fleet, has_key(settings, "page.hide")));
+        if drops_headers {
+            outcome.hints.push(DROPPED_HEADERS.to_string());
+        }
         if lacks_format {
             choose_formats(&before, fleet, fleet_file::base_dir(&editor.path), &mut outcome)?;
         }
@@ -241,23 +248,33 @@ fn with_implied(settings: &[Setting]) -> Vec<Setting> {
     all
 }
 
-/// Returns the `body` that has to change together with the URL of the selected receivers. It is part
-/// of the same edit, because the new URL may be invalid for the old format.
-fn replaced_format(
+/// Returns the settings that have to change together with the URL of the selected receivers. They
+/// are part of the same edit, because the new URL may be invalid for the old format.
+fn follow_webhook(
     editor: &FleetEditor<'_>,
     select: impl Fn(&Fleet) -> Vec<Selector>,
     settings: &[Setting],
-) -> Option<Setting> {
-    if !has_value(settings, &["webhook", "webhook_file"]) || has_key(settings, "body") {
+) -> Option<Vec<Setting>> {
+    if !has_value(settings, &["webhook", "webhook_file"]) {
         return None;
     }
     let fleet = fleet_file::read(&editor.path).ok()?;
     let selector = select(&fleet).pop().filter(|it| it.section == Section::Alert)?;
-    let rules = fleet.find(&selector).ok()?.into_iter().map(|index| &fleet.alerts[index]);
-    let mut formats = rules.map(|rule| webhook_format::replacement(rule, settings, &fleet.base));
-    let first = formats.next()??;
-    let is_unanimous = formats.all(|format| format.as_ref() == Some(&first));
-    is_unanimous.then(|| Setting::new("body", &first.to_string()))
+    let mut following = Vec::new();
+    let mut formats = Vec::new();
+    for index in fleet.find(&selector).ok()? {
+        let rule = &fleet.alerts[index];
+        let headers = webhook_format::stale_headers(rule, settings, &fleet.base);
+        following.extend(headers.iter().map(|key| Setting::new(key, "")));
+        formats.push(webhook_format::replacement(rule, settings, &fleet.base));
+    }
+    formats.dedup();
+    if let [Some(format)] = &formats[..]
+        && !has_key(settings, "body")
+    {
+        following.push(Setting::new("body", &format.to_string()));
+    }
+    Some(following)
 }
 
 /// Follows the [`Advice`] for each receiver that an edit has changed.

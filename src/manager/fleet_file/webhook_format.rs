@@ -1,15 +1,15 @@
-//! Chooses the format of a webhook from its URL, and points out a format that may not fit.
+//! Decides what follows from a webhook's URL: its format, and the headers that a new host must not get.
 //!
 //! Commands write their choice into the fleet file, so that only an edit changes it.
 
 use std::path::Path;
 
 use crate::base::hint;
-use crate::base::secret::Environment;
+use crate::base::secret::{Environment, Secrecy};
 use crate::base::text::encoding;
 use crate::base::units::HttpUrl;
 use crate::fleet::Fleet;
-use crate::fleet::edit::{Setting, with_settings};
+use crate::fleet::edit::{Setting, has_key, with_settings};
 use crate::manager::fleet_file::{KeyFiles, try_read};
 use crate::model::alert::{AlertRule, DeliveryMethod, Endpoint, PayloadFormat, UrlTemplate};
 use crate::sys::environment;
@@ -29,12 +29,31 @@ pub fn replacement(rule: &AlertRule, settings: &[Setting], base: &Path) -> Optio
     if old_url.as_ref().and_then(PayloadFormat::of_service).is_some_and(|old| old != *format) {
         return None;
     }
-    let url = settings.iter().find_map(|Setting { key, value }| match key.as_str() {
+    let url = new_url(settings, base)?;
+    expected_format(&url, old_url.as_ref()).filter(|expected| expected != format)
+}
+
+/// Returns the keys of the secret headers that `rule` must lose because `settings` move it to another
+/// host, and don't give them again.
+pub fn stale_headers(rule: &AlertRule, settings: &[Setting], base: &Path) -> Vec<String> {
+    let old_host = url_of(rule, base, &|_| None).map(|url| url.address.host);
+    let is_moved = new_url(settings, base).is_some_and(|url| Some(url.address.host) != old_host);
+    if !is_moved || has_key(settings, "headers") {
+        return Vec::new();
+    }
+    let secrets = rule.headers.iter().filter(|it| it.written().secrecy_expanded() > Secrecy::None);
+    let mut keys: Vec<String> = secrets.map(|header| format!("headers.{}", header.name)).collect();
+    keys.retain(|key| !settings.iter().any(|setting| setting.key.eq_ignore_ascii_case(key)));
+    keys
+}
+
+/// Returns the URL that `settings` give to a webhook, if it is known.
+fn new_url(settings: &[Setting], base: &Path) -> Option<HttpUrl> {
+    settings.iter().find_map(|Setting { key, value }| match key.as_str() {
         "webhook" => resolve(&value.parse().ok()?, &|_| None),
         "webhook_file" => read_url(&base.join(value)),
         _ => None,
-    })?;
-    expected_format(&url, old_url.as_ref()).filter(|expected| expected != format)
+    })
 }
 
 /// Returns the known format of `url`, which replaces `old_url`.
