@@ -68,7 +68,7 @@ if has promtool prometheus; then
         check_equal "promtool has no complaints about $page" "$said" ""
     done
     sed -e "s/127.0.0.1:65430/127.0.0.1:$http/; s/127.0.0.1:9115/127.0.0.1:$probe/; s/127.0.0.1:65433/127.0.0.1:$up/" \
-        -e "s/: 15s/: 1s/; s|/etc/prometheus/|$dir/|" "$docs/prometheus.yml" >"$dir/prometheus.yml"
+        -e "s/: 15s/: 1s/; s|/etc/prometheus/|$dir/|" -e '/^scrape_configs/,$s/^#//' "$docs/prometheus.yml" >"$dir/prometheus.yml"
     cp "$docs/alerts.yml" "$dir/"
     check "promtool accepts the example configuration" promtool check config "$dir/prometheus.yml"
     start prometheus prometheus --config.file "$dir/prometheus.yml" --storage.tsdb.path "$dir/tsdb" \
