@@ -143,6 +143,9 @@ pub fn summary(core: &Core) -> String {
 
     let mut refusals = String::new();
     for agent in &snapshot.agents {
+        if agent.link.as_ref().is_some_and(|link| link.is_revoked) {
+            refusals += &format!("{} is {}\n", agent.name, agent.notes(snapshot.now).concat());
+        }
         if let Some(reason) = agent.link.as_ref().and_then(|link| link.rejected.as_ref()) {
             refusals +=
                 &format!("{} {}: {}\n", agent.name, Problem::Rejected.describe(), escape(reason));

@@ -144,16 +144,13 @@ impl Core {
 
     /// Says how to get a URL for the heartbeat `name` while this manager serves no HTTP.
     fn describe_missing_url(&self, name: &Name) -> String {
-        let remedy = format!("{name} has no URL yet: restart the manager with {SHARED_HTTP}");
         let Some(path) = self.fleet_path().filter(|_| hint::IS_IN_MENU.get()) else {
-            return remedy;
+            return format!("{name} has no URL yet: restart the manager with {SHARED_HTTP}");
         };
         let path = absolute_path(&path);
         let options = ["--http", LOCAL_HTTP, "--config", &path.to_string_lossy()];
         let command = hint::command("tcpmon-manager", &options);
-        format!(
-            "{remedy}\nfor a job on this host, exit and run: {command}\nthen type: status {name}"
-        )
+        format!("{name} has no URL yet: exit, and run: {command}\nthen type: status {name}")
     }
 
     /// Like [`Core::describe_manager_url`], for a job that checks in with `agent`.

@@ -7,7 +7,7 @@ use tcpmon::testing::{EpochRange, Hello, Message, Role, Status};
 
 use super::hostile::{epoch, key_of, record};
 use super::{INTERVAL, LISTEN};
-use crate::support::{Peer, Running, Site, manager, program, run, until};
+use crate::support::{Peer, Running, Site, manager, program, run, run_with, until};
 
 /// `tcpmon-manager invite` or `revoke`. Returns what it prints.
 fn command(site: &Site, word: &str, name: &str) -> String {
@@ -64,6 +64,7 @@ fn a_revoked_agent_keeps_only_the_targets_that_have_no_other_agent() {
     status("t0", "probed by local, because");
     status("both", "probed by local, because");
     status("own", "probed by attic, because");
+    run_with(&mut site.manager(&[]), "4\n").stdout_has("attic is revoked: invite it again");
 
     drop(serving);
     let mut serving = site.serve(&LISTEN);

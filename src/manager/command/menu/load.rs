@@ -45,6 +45,14 @@ pub(super) enum Attempt {
     Faulty,
 }
 
+/// An answer to the prompt for a fleet file.
+enum FileAnswer {
+    /// A file, and a target to add to it, which is empty if the user typed a path.
+    File { path: PathBuf, target: String },
+    /// The command that the error about a missing key file suggests.
+    Keygen(Vec<String>),
+}
+
 impl Menu<'_> {
     /// Prompts for a fleet file or a list, and loads it. A file that doesn't exist is created.
     pub(super) fn load_or_create(&self, console: &mut Console<'_>) -> io::Result<()> {
@@ -65,7 +73,14 @@ impl Menu<'_> {
             let answer = console.prompt_or_item(&prompt, &[FILE_HELP], self.confirms, |text| {
                 parse_file_answer(text, if text.is_empty() { &default } else { &fleet_path })
             })?;
-            let Some((path, target)) = answer else { return Ok(()) };
+            let (path, target) = match answer {
+                None => return Ok(()),
+                Some(FileAnswer::File { path, target }) => (path, target),
+                Some(FileAnswer::Keygen(words)) => {
+                    self.run_command(console, &words)?;
+                    continue;
+                }
+            };
             if !files::exists(&path) {
                 console.print_lines(describe_new_file(&path, &names))?;
                 return self.create(console, &path, &target);
@@ -380,11 +395,11 @@ fn is_small_file(path: &Path) -> bool {
     path.metadata().is_ok_and(|file| file.is_file() && file.len() <= INSPECTED_BYTES_MAX)
 }
 
-/// Parses the user's answer to the prompt for a fleet file. The answer is either a path, or a
-/// target to add to the file at `default`.
-///
-/// Returns the file's path and the target. The target is empty if the user typed a path.
-fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
+/// Parses the user's answer to the prompt for a fleet file. A target is meant for the file at `default`.
+fn parse_file_answer(text: &str, default: &Path) -> Result<FileAnswer> {
+    if text.starts_with("keygen --") {
+        return Ok(FileAnswer::Keygen(commands::split_words(text)?));
+    }
     let named = typed_path(text);
     if text.contains([':', '=']) && !files::exists(&named) {
         input::require_target(text)?;
@@ -401,7 +416,7 @@ fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
         return Err(Error::new(format!("there is no directory {}", dir.display())));
     }
     args::check_not_missed(&path)?;
-    Ok((path, target.to_string()))
+    Ok(FileAnswer::File { path, target: target.to_string() })
 }
 
 /// Returns the path that `text` would be in a shell. Spaces need no quotes, because a prompt takes

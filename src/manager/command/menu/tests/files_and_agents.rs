@@ -376,6 +376,14 @@ fn a_conversion_that_weakens_a_check_is_not_the_default() {
 }
 
 #[test]
+fn the_remedy_for_a_missing_key_file_works_at_the_prompt_that_follows_it() {
+    let fleet = r#"{"agents": [{"name": "pi", "address": "127.0.0.1:1", "key_file": "pi.key"}]}"#;
+    let out = Desk::new(&[("a.json", fleet)]).run("1|DIR/a.json|keygen --out DIR/pi.key|");
+    assert!(out.contains("with: keygen --out DIR/pi.key"), "{out}");
+    assert!(out.contains("Loaded DIR/a.json"), "{out}");
+}
+
+#[test]
 fn a_conversion_limits_its_errors() {
     let refused: String = (1..200).map(|port| format!("u{port},127.0.0.1,{port}/udp\n")).collect();
     for usable in ["", "web,127.0.0.1,80\n"] {
