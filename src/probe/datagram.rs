@@ -83,10 +83,10 @@ fn run_once(
     }
 
     resolved.allowed.truncate(ADDRESSES_MAX);
-    let best = resolved.allowed[0];
-    let usual = resolver.is_preferred(&target.address, best).then_some(best);
-    let requests = Requests::new(&resolved.allowed, usual, retries + 1, deadline, clock::mono());
-    let Finding { addr, tries, outcome: Outcome { round_trip, failure } } =
+    let usual = resolved.allowed[0];
+    let missed = resolver.missed_requests(&target.address, usual);
+    let requests = Requests::new(&resolved.allowed, missed, retries + 1, deadline, clock::mono());
+    let Finding { addr, tries, missed, outcome: Outcome { round_trip, failure } } =
         send(requests).map_err(|cause| format!("{}: {cause}", error_prefix()))?;
     sample.tries = tries;
     sample.phases.first_byte = round_trip.map(micros);
@@ -100,7 +100,12 @@ fn run_once(
             sample.failure =
                 Some(Failure { why, text: format!("{}{ip}: {cause}", error_prefix()) });
         }
-        None => resolver.prefer_address(&target.address, addr),
+        None => {
+            resolver.set_missed_requests(&target.address, usual, missed);
+            if missed == 0 {
+                resolver.prefer_address(&target.address, addr);
+            }
+        }
     }
     Ok(sample)
 }

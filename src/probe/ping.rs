@@ -36,6 +36,7 @@ fn send_echoes(request: ProbeRequest<'_>, mut requests: Requests) -> Result<Find
                     return Ok(Finding {
                         addr,
                         tries: 0,
+                        missed: 0,
                         outcome: to_outcome(target, Err(error))?,
                     });
                 }

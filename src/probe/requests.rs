@@ -5,8 +5,9 @@
 //! the probe therefore keeps waiting, and records the earliest one that is answered.
 //!
 //! Of a name's several addresses, some may never answer, as with broken IPv6. So requests count as lost only
-//! at the address that answers, and at the *usual* one, which answered last. That one gets its retries
-//! before any other is tried, or each loss would move the probe to another address.
+//! at an address that answers, in this probe or soon after. The *usual* address, which comes first, gets its
+//! retries before any other is tried. It keeps its place until it has missed many requests in a row, or a
+//! lossy address would soon be left for a good one, although clients go on using it.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -18,6 +19,11 @@ use crate::net::dial::RETRY_PAUSE;
 /// Maximum time to wait for a reply before sending the next request. This matches TCP's initial
 /// retransmission timeout (RFC 6298).
 const RESEND_AFTER_MAX: Duration = Duration::from_secs(1);
+
+/// How many requests in a row the usual address must miss to lose its place, while another one answers.
+const MISSED_MAX: u32 = 16;
+/// The most of those that are loss if it answers again. More are an outage of that address.
+const MISSED_LOST_MAX: u32 = 5;
 
 /// Why a request to an IPv6 address fails on a host that has a route, but no address.
 pub(super) const NO_IPV6_ADDRESS: &str = "this host has no IPv6 address to send from";
@@ -58,6 +64,9 @@ pub(super) struct Finding {
     pub addr: SocketAddr,
     /// The number of lost requests, plus the one that was answered.
     pub tries: u32,
+    /// The requests that the usual address has now missed in a row. If a probe succeeds and this is zero, `addr`
+    /// is the usual one from then on.
+    pub missed: u32,
     pub outcome: Outcome,
 }
 
@@ -75,7 +84,9 @@ impl Request {
 /// The requests of one probe, which are identified by the order in which they are sent.
 pub(super) struct Requests {
     pub deadline: Mono,
-    usual: Option<SocketAddr>,
+    usual: SocketAddr,
+    /// The requests that it has missed in earlier probes.
+    missed: u32,
     unsent: VecDeque<SocketAddr>,
     sent: Vec<Request>,
     interval: Duration,
@@ -83,21 +94,22 @@ pub(super) struct Requests {
 }
 
 impl Requests {
-    /// Plans up to `rounds` requests to each of `addrs`, so that all fit before `deadline`. There must be at
-    /// least one.
+    /// Plans up to `rounds` requests to each of `addrs`, so that all fit before `deadline`. The first is the
+    /// usual one, which has [`missed`](Finding::missed) some requests.
     pub fn new(
         addrs: &[SocketAddr],
-        usual: Option<SocketAddr>,
+        missed: u32,
         rounds: u32,
         deadline: Mono,
         now: Mono,
     ) -> Requests {
-        let mut unsent = VecDeque::from_iter((0..rounds).filter_map(|_| usual));
+        let usual = addrs[0];
+        let mut unsent = VecDeque::from_iter((0..rounds).map(|_| usual));
         for _ in 0..rounds {
-            unsent.extend(addrs.iter().filter(|addr| Some(**addr) != usual));
+            unsent.extend(&addrs[1..]);
         }
         let interval = (deadline.since(now) / unsent.len() as u32).min(RESEND_AFTER_MAX);
-        Requests { deadline, usual, unsent, sent: Vec::new(), interval, next_send: now }
+        Requests { deadline, usual, missed, unsent, sent: Vec::new(), interval, next_send: now }
     }
 
     /// Returns the number of requests that have been or may yet be sent.
@@ -153,17 +165,26 @@ impl Requests {
         };
         let Request { addr, outcome } = &self.sent[index];
         let mut tries = 1;
-        for earlier in &self.sent[..index] {
-            if earlier.addr != *addr && Some(earlier.addr) != self.usual {
-                continue;
+        let mut missed = 0;
+        for earlier in self.sent[..index].iter().filter(|it| [*addr, self.usual].contains(&it.addr))
+        {
+            if earlier.outcome.is_none() && now < self.deadline {
+                return None;
             }
-            match &earlier.outcome {
-                None if now < self.deadline => return None,
-                Some(Outcome { failure: Some(failure), .. }) if failure.why.is_agent_side() => {}
-                _ => tries += 1,
+            let failure = earlier.outcome.as_ref().and_then(|outcome| outcome.failure.as_ref());
+            let why = failure.map_or(FailureKind::Timeout, |failure| failure.why);
+            if earlier.addr == *addr {
+                tries += u32::from(!why.is_agent_side());
+            } else {
+                missed += u32::from(why == FailureKind::Timeout);
             }
         }
-        Some(Finding { addr: *addr, tries, outcome: outcome.clone()? })
+        if *addr == self.usual && self.missed <= MISSED_LOST_MAX {
+            tries += self.missed;
+        } else if missed > 0 {
+            missed = if self.missed + missed < MISSED_MAX { self.missed + missed } else { 0 };
+        }
+        Some(Finding { addr: *addr, tries, missed, outcome: outcome.clone()? })
     }
 
     /// Returns the most informative failure, once no reply can be expected. The first request to each address is
@@ -180,7 +201,7 @@ impl Requests {
         let ended = self.sent.iter().rev().filter_map(|it| Some((it.addr, it.outcome.as_ref()?)));
         let (addr, outcome) = ended.max_by_key(|(_, outcome)| outcome.rank())?;
         let tries = self.sent.iter().filter(|request| request.addr == addr).count() as u32;
-        Some(Finding { addr, tries, outcome: outcome.clone() })
+        Some(Finding { addr, tries, missed: self.missed, outcome: outcome.clone() })
     }
 }
 
@@ -197,12 +218,11 @@ mod tests {
     /// Runs a probe with one retry and a timeout of 3 s. `delay` returns the milliseconds that the next reply of
     /// a host takes. Returns the finding, and after how many milliseconds it was made.
     fn probe(
-        hosts: u8,
-        usual: Option<SocketAddr>,
+        addrs: &[SocketAddr],
+        missed: u32,
         delay: &mut dyn FnMut(SocketAddr) -> u64,
     ) -> (Finding, u64) {
-        let addrs = Vec::from_iter((1..=hosts).map(host));
-        let mut requests = Requests::new(&addrs, usual, 2, Mono(3_000_000), Mono(0));
+        let mut requests = Requests::new(addrs, missed, 2, Mono(3_000_000), Mono(0));
         let mut pending = Vec::new();
         for ms in (0..=3_000).step_by(10) {
             let now = Mono(ms * 1_000);
@@ -225,51 +245,52 @@ mod tests {
 
     #[test]
     fn a_request_is_lost_only_if_no_reply_comes_in_time() {
-        for (hosts, usual, delays, expected) in [
-            // The host, the tries, the round trip and the length of the probe.
-            (1, Some(1), &[10][..], (1, 1, Some(10), 10)),
-            (1, Some(1), &[1_700, 10], (1, 1, Some(1_700), 1_700)),
-            (1, None, &[1_700, 10], (1, 1, Some(1_700), 1_700)),
-            (1, Some(1), &[LOST, 10], (1, 2, Some(10), 3_000)),
-            (1, Some(1), &[3_100, 10], (1, 2, Some(10), 3_000)),
-            (1, Some(1), &[LOST, LOST], (1, 2, None, 3_000)),
-            // Nothing is known of the first address, so it is neither awaited nor counted.
-            (2, None, &[LOST, 10], (2, 1, Some(10), 760)),
-            (2, None, &[LOST, LOST, 10], (1, 2, Some(10), 3_000)),
-            (2, Some(2), &[LOST, 10], (2, 2, Some(10), 3_000)),
-            (2, Some(2), &[LOST, LOST, 10], (1, 3, Some(10), 3_000)),
-            (2, Some(2), &[1_700, 1_700, 10], (2, 1, Some(1_700), 1_700)),
-            (2, Some(2), &[LOST; 4], (2, 2, None, 3_000)),
+        for (hosts, missed, delays, expected) in [
+            // The host, the tries, the missed requests, the round trip and the length of the probe.
+            (1, 0, &[10][..], (1, 1, 0, Some(10), 10)),
+            (1, 0, &[1_700, 10], (1, 1, 0, Some(1_700), 1_700)),
+            (1, 0, &[LOST, 10], (1, 2, 0, Some(10), 3_000)),
+            (1, 0, &[3_100, 10], (1, 2, 0, Some(10), 3_000)),
+            (1, 0, &[LOST, LOST], (1, 2, 0, None, 3_000)),
+            (2, 0, &[LOST, 10], (1, 2, 0, Some(10), 3_000)),
+            (2, 0, &[1_700, 1_700, 10], (1, 1, 0, Some(1_700), 1_700)),
+            (2, 2, &[LOST; 4], (1, 2, 2, None, 3_000)),
+            // The first address's requests count only if it soon answers again.
+            (2, 0, &[LOST, LOST, 10], (2, 1, 2, Some(10), 3_000)),
+            (2, 2, &[10], (1, 3, 0, Some(10), 10)),
+            (2, 6, &[10], (1, 1, 0, Some(10), 10)),
+            (2, 14, &[LOST, LOST, 10], (2, 1, 0, Some(10), 3_000)),
         ] {
+            let addrs = Vec::from_iter((1..=hosts).map(host));
             let mut remaining = delays.iter();
-            let (finding, ms) = probe(hosts, usual.map(host), &mut |_| *remaining.next().unwrap());
-            let round_trip = finding.outcome.round_trip.map(|time| time.as_millis());
-            let (number, tries, expected_round_trip, expected_ms) = expected;
-            assert_eq!(
-                (finding.addr, finding.tries, round_trip, ms),
-                (host(number), tries, expected_round_trip, expected_ms),
-                "{usual:?} {delays:?}"
-            );
+            let (finding, ms) = probe(&addrs, missed, &mut |_| *remaining.next().unwrap());
+            let Finding { addr, tries, missed, outcome } = finding;
+            let number = addrs.iter().position(|it| *it == addr).unwrap() + 1;
+            let round_trip = outcome.round_trip.map(|time| time.as_millis());
+            assert_eq!((number, tries, missed, round_trip, ms), expected, "{delays:?}");
         }
     }
 
     #[test]
     fn a_second_address_neither_hides_loss_nor_adds_to_it() {
-        for (percents, expected) in [([33, 33], 33), ([100, 33], 33), ([100, 0], 0), ([0, 100], 0)]
+        for (percents, expected) in
+            [([33, 33], 33), ([100, 33], 33), ([30, 0], 28), ([100, 0], 0), ([0, 100], 0)]
         {
             let mut dice = crate::sys::clock::simulated::SeededRng::new(1);
             let mut delay = |addr| {
                 if dice.below(100) < percents[usize::from(addr == host(2))] { LOST } else { 10 }
             };
-            let mut usual = None;
+            let mut addrs = [host(1), host(2)];
+            let mut missed = 0;
             let mut sent = 0;
             let mut answered = 0;
             for _ in 0..3_000 {
-                let (finding, _) = probe(2, usual, &mut delay);
+                let (finding, _) = probe(&addrs, missed, &mut delay);
                 sent += finding.tries;
-                if finding.outcome.failure.is_none() {
-                    answered += 1;
-                    usual = Some(finding.addr);
+                missed = finding.missed;
+                answered += u32::from(finding.outcome.failure.is_none());
+                if finding.outcome.failure.is_none() && missed == 0 && finding.addr != addrs[0] {
+                    addrs.reverse();
                 }
             }
             let percent = (100 * (sent - answered)).div_ceil(sent);
@@ -279,7 +300,7 @@ mod tests {
 
     #[test]
     fn a_refusal_ends_the_requests_to_its_address_and_outranks_a_missing_route() {
-        let mut requests = Requests::new(&[host(1), host(2)], None, 2, Mono(3_000_000), Mono(0));
+        let mut requests = Requests::new(&[host(1), host(2)], 0, 2, Mono(3_000_000), Mono(0));
         for (why, text) in
             [(FailureKind::Unreachable, NO_IPV6_ADDRESS), (FailureKind::Refused, "closed")]
         {
@@ -288,6 +309,6 @@ mod tests {
             requests.give_up(addr, &Failure { why, text: text.into() }, Mono(0));
         }
         let finding = requests.finding(Mono(0)).unwrap();
-        assert_eq!((finding.addr, finding.tries), (host(2), 1));
+        assert_eq!((finding.addr, finding.tries, finding.missed), (host(2), 1, 0));
     }
 }

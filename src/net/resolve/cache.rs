@@ -148,6 +148,8 @@ pub struct CachedName {
     is_broken: bool,
     /// The addresses that have accepted connections, most recent first.
     pub preferred: Vec<SocketAddr>,
+    /// The addresses that have missed their latest pings or queries, and how many.
+    missed: Vec<(SocketAddr, u32)>,
 }
 
 impl CachedName {
@@ -359,6 +361,18 @@ impl CachedName {
         self.preferred.retain(|known| *known != addr);
         self.preferred.insert(0, addr);
         self.preferred.truncate(ADDRS_MAX);
+    }
+
+    pub(super) fn missed_requests(&self, addr: SocketAddr) -> u32 {
+        self.missed.iter().find(|(known, _)| *known == addr).map_or(0, |(_, count)| *count)
+    }
+
+    pub(super) fn set_missed_requests(&mut self, addr: SocketAddr, count: u32) {
+        self.missed.retain(|(known, _)| *known != addr);
+        if count > 0 {
+            self.missed.insert(0, (addr, count));
+            self.missed.truncate(ADDRS_MAX);
+        }
     }
 
     /// Returns whether a probe that started at `since` used outdated DNS data, in which case its

@@ -239,10 +239,14 @@ impl Resolver {
         self.update(address, |entry| entry.prefer(addr));
     }
 
-    /// Returns whether `addr` has been [preferred](Self::prefer_address) for the name in `address`.
-    pub(crate) fn is_preferred(&self, address: &HostPort, addr: SocketAddr) -> bool {
-        let Some(host) = dns_name(address) else { return false };
-        lock(&self.0.state).names.get(host).is_some_and(|entry| entry.preferred.contains(&addr))
+    /// Returns how many requests in a row `addr` has missed, while another address of its name answered.
+    pub(crate) fn missed_requests(&self, address: &HostPort, addr: SocketAddr) -> u32 {
+        let Some(host) = dns_name(address) else { return 0 };
+        lock(&self.0.state).names.get(host).map_or(0, |entry| entry.missed_requests(addr))
+    }
+
+    pub(crate) fn set_missed_requests(&self, address: &HostPort, addr: SocketAddr, count: u32) {
+        self.update(address, |entry| entry.set_missed_requests(addr, count));
     }
 
     /// Records that the server at `addr` did not work, so that it is tried last from now on.
