@@ -26,6 +26,11 @@ words! {
 
 /// Maximum number of latencies sampled to estimate a bar's quartiles.
 const SAMPLE_MAX: usize = 48;
+/// The bits that mark an encoded byte as a run of empty bars, or of bars that equal the last one that wasn't.
+const EMPTY_RUN: u8 = 0x80;
+const EQUAL_RUN: u8 = 0x40;
+/// The remaining bits hold the length of the run.
+const RUN_MAX: u8 = 0x3f;
 
 impl Series {
     /// The series that have latencies.
@@ -93,8 +98,8 @@ struct Bars<const N: usize> {
     /// The index of the newest bar (time bucket), counted from the Unix epoch.
     number: u32,
     newest: [u32; N],
-    /// The older bars of the chart, newest first. Each has a byte whose bits mark the values that
-    /// differ from those of the next newer bar, and then the differences, which usually fit in a byte.
+    /// The older bars of the chart, newest first. Unless it is part of a run, each has a byte whose bits mark the
+    /// values that differ from the last bar that wasn't empty, and then the differences, which usually fit in a byte.
     older: Box<[u8]>,
 }
 
@@ -134,14 +139,21 @@ impl<const N: usize> Bars<N> {
         let oldest_used = bars.iter().rposition(|bar| *bar != [0; N]).unwrap_or_default();
         let mut older = Vec::with_capacity(4 * bars.len());
         let mut previous = [0; N];
-        for bar in &bars[1..=oldest_used] {
-            let marks = older.len();
-            older.push(0);
-            for index in (0..N).filter(|index| bar[*index] != previous[*index]) {
-                older[marks] |= 1 << index;
-                write_delta(&mut older, previous[index], bar[index]);
+        for run in bars[1..=oldest_used].chunk_by(|a, b| a == b) {
+            let bar = run[0];
+            let kind = if bar == [0; N] { EMPTY_RUN } else { EQUAL_RUN };
+            let mut repeated = run;
+            if kind == EQUAL_RUN && bar != previous {
+                let marks = older.len();
+                older.push(0);
+                for index in (0..N).filter(|index| bar[*index] != previous[*index]) {
+                    older[marks] |= 1 << index;
+                    write_delta(&mut older, previous[index], bar[index]);
+                }
+                previous = bar;
+                repeated = &run[1..];
             }
-            previous = *bar;
+            older.extend(repeated.chunks(RUN_MAX.into()).map(|part| kind | part.len() as u8));
         }
         self.older = older.into();
     }
@@ -152,6 +164,11 @@ impl<const N: usize> Bars<N> {
         let mut previous = [0; N];
         let mut bytes = self.older.iter();
         while let Some(&marks) = bytes.next() {
+            if marks > RUN_MAX {
+                let bar = if marks & EMPTY_RUN != 0 { [0; N] } else { previous };
+                bars.resize(bars.len() + usize::from(marks & RUN_MAX), bar);
+                continue;
+            }
             for index in (0..N).filter(|index| marks & (1 << index) != 0) {
                 previous[index] = read_delta(&mut bytes, previous[index]);
             }
@@ -199,7 +216,8 @@ fn read_delta(bytes: &mut std::slice::Iter<'_, u8>, from: u32) -> u32 {
 /// as 0 if no probe succeeded.
 #[derive(Debug, Clone)]
 struct Latencies {
-    /// The newest bar has only its extremes. Its quartiles are computed from `sample` on demand.
+    /// Each bar has its minimum and the steps up to the other four figures, because those change less often. The
+    /// newest bar has only its extremes, and the rest is computed from `sample` on demand.
     spreads: Bars<5>,
     /// A sample of the latencies in the chart's newest bar, which keeps one in every `2^halved`
     /// values. When the array fills up, every second entry is discarded and `halved` is
@@ -258,18 +276,24 @@ impl Latencies {
         let mut sample = self.sample;
         let sorted = &mut sample[..self.len.into()];
         sorted.sort_unstable();
-        let [p25, p50, p75] = [1, 2, 3].map(|quarters| {
+        let [p25, p50, p75]: [u32; 3] = [1, 2, 3].map(|quarters| {
             let rank = (sorted.len() * quarters).div_ceil(4);
             sorted.get(rank.saturating_sub(1)).copied().unwrap_or(0).into()
         });
         let [min, .., max] = self.spreads.newest;
-        [min, p25, p50, p75, max]
+        [min, p25 - min, p50 - p25, p75 - p50, max - p75]
     }
 
     /// Returns the spread of each bar of `series`, oldest first.
     fn spreads(&self, series: Series, now: Wall) -> Vec<Option<Spread>> {
         let spreads = Bars { newest: self.newest(), ..self.spreads.clone() };
-        let to_spread = |bar: [u32; 5]| Spread::from(bar.map(|it| bucket_midpoint(it as u16)));
+        let to_spread = |steps: [u32; 5]| {
+            let mut bucket = 0;
+            Spread::from(steps.map(|step| {
+                bucket += step as u16;
+                bucket_midpoint(bucket)
+            }))
+        };
         spreads.until(series, now).map(|bar| (bar[0] > 0).then(|| to_spread(bar))).collect()
     }
 }
@@ -422,6 +446,16 @@ mod tests {
     }
 
     #[test]
+    fn runs_of_equal_or_empty_bars_have_any_length() {
+        for (equal, empty) in [(1, 1), (2, 63), (64, 2), (65, 0), (3, 70)] {
+            let values = [vec![7; equal], vec![0; empty], vec![7, 7, 0, 9]].concat();
+            let mut bars = Bars::<1>::default();
+            bars.encode(&Vec::from_iter(values.iter().map(|value| [*value])));
+            assert_eq!(bars.decode().as_flattened(), values);
+        }
+    }
+
+    #[test]
     #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn the_charts_of_a_row_take_little_memory() {
         let older = |charts: &Charts| {
@@ -438,6 +472,6 @@ mod tests {
             charts.add(at, at, (noise % 200 > 0).then_some(us), false);
         }
         let bytes = size_of::<Charts>() + older(&charts);
-        assert!(bytes <= 1_900, "{bytes}");
+        assert!(bytes <= 1_200, "{bytes}");
     }
 }
