@@ -32,6 +32,10 @@ const KEPT_FOR: Duration = Duration::from_mins(30);
 const KEPT_MAX: usize = 32;
 /// How long after its end a day is normally in the archive.
 const ARCHIVED_AFTER: Duration = Duration::from_hours(2);
+/// The most rows of the archive that a site's chart reads to find the targets that the site has lost.
+const SHARED_ROWS_MAX: u64 = 3_000;
+/// How many times as far as the last one each reading reaches that looks for either end of an outage.
+const GROWTH: u32 = 8;
 /// The length of the archive's slices.
 const SLICE_MS: u64 = Series::Hours.size().0;
 
@@ -60,6 +64,8 @@ pub struct SiteChart {
     pub buckets: Vec<QualitySummary>,
     /// The site's history, if the chart begins before the time for which memory has it.
     pub earlier: Option<SiteReport>,
+    /// Whether that lacks the lost targets, because there were too many to read.
+    pub omits_lost_targets: bool,
 }
 
 /// What is read from disk for a chart.
@@ -73,6 +79,8 @@ struct Reading {
     /// Whether the chart begins before the timelines in memory do.
     needs_outages: bool,
     window: Span,
+    /// How far the window may be widened for an outage that exceeds it.
+    archived: Span,
 }
 
 struct Kept<T> {
@@ -105,8 +113,8 @@ impl ChartRequest<'_> {
         span.from >= stored_until && (span.until <= self.now || self.grid.count == 1)
     }
 
-    /// Plans the reading of `period`. The timelines in memory begin at `known_from`.
-    fn reading(&self, period: Span, known_from: Wall) -> Reading {
+    /// Plans the reading of `period`. The history begins at `oldest`, and the timelines in memory at `known_from`.
+    fn reading(&self, period: Span, oldest: Wall, known_from: Wall) -> Reading {
         let needs_outages = period.from < known_from;
         let is_detailed = self.may_replay && self.grid.bucket_ms < SLICE_MS && !needs_outages;
         let (drawn, bucket_ms) = if is_detailed {
@@ -117,15 +125,14 @@ impl ChartRequest<'_> {
             let until = days.until.min(self.archived_until());
             (Span { until, ..days }, self.grid.bucket_ms.max(SLICE_MS))
         };
-        // An outage may end long after the chart does.
-        let until = if needs_outages { self.archived_until() } else { drawn.until };
         Reading {
             name: self.name.clone(),
             selection: self.selection.clone(),
             grid: Grid::covering(drawn, bucket_ms),
             is_detailed,
             needs_outages,
-            window: Span { until, ..drawn },
+            window: drawn,
+            archived: Span { from: oldest, until: self.archived_until() },
         }
     }
 
@@ -147,6 +154,28 @@ impl Reading {
     /// Returns the end of the time for which this has figures.
     fn until(&self) -> Wall {
         self.window.until.min(self.grid.span().until)
+    }
+
+    /// Returns a wider reading, if this one may have cut an outage that reaches into the chart.
+    fn widened(&self, outages: &mut dyn Iterator<Item = (Wall, Option<Wall>)>) -> Option<Reading> {
+        let drawn = self.grid.span();
+        let day = Duration::from_millis(DAY_MS);
+        let mut window = self.window;
+        for (from, until) in outages {
+            if from >= drawn.until || until.is_some_and(|until| until <= drawn.from) {
+                continue;
+            }
+            if from <= self.window.from && self.window.from > self.archived.from {
+                window.from =
+                    drawn.from.before((drawn.from.since(self.window.from) * GROWTH).max(day));
+            }
+            if until.is_none() && self.window.until < self.archived.until {
+                let later = (self.window.until.since(drawn.until) * GROWTH).max(day);
+                window.until = drawn.until.after(later).min(self.archived.until);
+            }
+        }
+        (window != self.window)
+            .then(|| Reading { window: Grid::covering(window, DAY_MS).span(), ..self.clone() })
     }
 
     fn scope(&self, fleet: &Fleet, now: Wall) -> Result<Scope> {
@@ -172,7 +201,10 @@ impl Reading {
         if self.needs_outages {
             chart.outages = past.whole_outages(*window, selection, |other| other == name);
         }
-        Ok(chart)
+        match self.widened(&mut chart.outages.iter().map(|it| (it.from, it.until))) {
+            Some(wider) => wider.read_target(data, fleet, now),
+            None => Ok(chart),
+        }
     }
 
     fn read_site(&self, core: &Core, now: Wall) -> Result<SiteChart> {
@@ -191,15 +223,22 @@ impl Reading {
                 agents.len() > 1 && agents.contains(name)
             }
         });
-        let shared = shared.map(|target| target.label.clone()).collect();
-        scope.narrow_to(shared, self.needs_outages);
+        let shared = Vec::from_iter(shared.map(|target| target.label.clone()));
+        let omits_lost_targets =
+            shared.len() as u64 * (window.length_ms() / DAY_MS) > SHARED_ROWS_MAX;
+        scope.narrow_to(if omits_lost_targets { Vec::new() } else { shared }, self.needs_outages);
+        // Whole days could have far more rows than that limit.
+        scope.is_narrow = true;
 
         let mut past = HistoryWindow::<Buckets>::evaluate(core.data(), &fleet, scope)?;
         past.connections.extend(core.site_contexts(now));
-        Ok(SiteChart {
-            buckets: past.line_chart(name, size, end).into_iter().take(grid.count).collect(),
-            earlier: self.needs_outages.then(|| past.site_report(name, *window, selection, end)),
-        })
+        let earlier = self.needs_outages.then(|| past.site_report(name, *window, selection, end));
+        let incidents = earlier.as_ref().map_or_default(|site| site.incidents(end));
+        if let Some(wider) = self.widened(&mut incidents.iter().map(|it| (it.from, it.until))) {
+            return wider.read_site(core, now);
+        }
+        let buckets = past.line_chart(name, size, end).into_iter().take(grid.count).collect();
+        Ok(SiteChart { buckets, earlier, omits_lost_targets })
     }
 }
 
@@ -219,6 +258,7 @@ impl TargetChart {
             is_detailed: grid.bucket_ms < SLICE_MS,
             needs_outages: false,
             window: period,
+            archived: period,
         };
         reading.read_target(data, fleet, now)
     }
@@ -251,7 +291,7 @@ impl ChartReader {
         if earliest < past.scope.window.from { Some(earliest) } else { recent }
     }
 
-    /// Returns a target's chart, with the outages that reach into it or are later.
+    /// Returns a target's chart, with the outages that reach into it, and the later ones that memory has.
     pub fn target_chart(&self, core: &Core, request: ChartRequest<'_>) -> Result<TargetChart> {
         let ChartRequest { name, selection, grid, now, .. } = request;
         let read = |reading: &Reading| reading.read_target(core.data(), &core.fleet(), now);
@@ -297,16 +337,16 @@ impl ChartReader {
         let mut parts = Vec::from_iter(series.grid(now).buckets().zip(recent));
         let stored_until = stored.as_ref().map_or_default(|(reading, _)| reading.until());
         parts.retain(|(span, _)| request.uses(*span, stored_until));
-        let mut earlier = None;
+        let mut chart = SiteChart::default();
         if let Some((reading, stored)) = stored {
-            parts.extend(reading.grid.buckets().zip(stored.buckets));
-            earlier = stored.earlier;
+            chart = stored;
+            parts.extend(reading.grid.buckets().zip(chart.buckets.drain(..)));
         }
         let mut buckets = vec![QualitySummary::default(); grid.count];
         for (span, part) in parts {
             buckets[grid.indices(span)].iter_mut().for_each(|bucket| bucket.merge(&part));
         }
-        Ok(SiteChart { buckets, earlier })
+        Ok(SiteChart { buckets, ..chart })
     }
 
     /// Returns the part of a chart that memory lacks, if there is any, and how it was read.
@@ -323,7 +363,7 @@ impl ChartReader {
         drop(trend_data);
         let on_disk = Span { from, until: request.series().begins(request.now) };
         let Some(needed) = request.grid.span().overlap(on_disk) else { return Ok(None) };
-        let reading = request.reading(needed, known_from);
+        let reading = request.reading(needed, from, known_from);
 
         let fleet = core.fleet();
         let changes = core.retroactive_corrections.load(Ordering::Relaxed)

@@ -235,6 +235,32 @@ fn a_chart_is_read_once_until_the_past_changes_or_half_an_hour_is_over() {
 }
 
 #[test]
+fn a_chart_of_an_old_period_has_both_ends_of_a_long_outage() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(END.0 as i64);
+    let mut world = World::calm();
+    let outage = hours(5, 90);
+    for run in &mut world.runs {
+        for (at, body) in run.records.iter_mut().filter(|(at, _)| outage.contains(*at)) {
+            if matches!(body, Body::Result(sample) if sample.target == name("web")) {
+                *body = made::result("web", *at, false);
+            }
+        }
+    }
+    let data = Data::new(&world, None);
+    data.archive();
+    let mut expected = report_at_now(&data, hours(0, 102)).outages;
+    expected.retain(|it| it.target == name("web") && it.ms > 3 * world::DAY);
+    assert_eq!(expected.len(), 1);
+
+    time::set_wall_at_zero((END.0 + 100 * world::DAY) as i64);
+    let core = data.manager(1 << 30);
+    let charts = ChartReader::new(Trends::of(&core));
+    let chart = chart_of_web(&core, &charts, Grid::covering(hours(50, 60), HOUR)).unwrap();
+    assert!(chart.outages.contains(&expected[0]), "{:#?}", chart.outages);
+}
+
+#[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_chart_has_the_outages_that_are_too_old_for_memory_even_after_an_abandoned_request() {
     let _time = time::start(1);
