@@ -28,6 +28,8 @@ pub struct Suspicion {
     sum: u64,
     /// The number of packets since the sum was zero.
     pub packets: u64,
+    /// When the sum left zero, which is the likeliest start of the loss.
+    pub began_at: Option<Wall>,
     /// When the latest probe in the sum started.
     pub weighed_at: Wall,
     /// When the sum became half full.
@@ -37,8 +39,8 @@ pub struct Suspicion {
     pub confirmed_at: Option<Wall>,
 }
 
-times!(Suspicion: weighed_at, raised_at, lossy_since, confirmed_at; sum, packets);
-object_fields!(Suspicion: sum <= FULL, packets, weighed_at, raised_at, lossy_since, confirmed_at);
+times!(Suspicion: began_at, weighed_at, raised_at, lossy_since, confirmed_at; sum, packets);
+object_fields!(Suspicion: sum <= FULL, packets, began_at, weighed_at, raised_at, lossy_since, confirmed_at);
 
 impl Suspicion {
     /// Adds the `lost` packets of a probe that started `at` that time, with a limit of `percent`. Returns whether
@@ -50,6 +52,7 @@ impl Suspicion {
         let per_loss = ((bad / good).ln() * UNIT) as u64;
         let per_reply = (((1.0 - good) / (1.0 - bad)).ln() * UNIT) as u64;
 
+        self.began_at.get_or_insert(at);
         self.weighed_at = at;
         self.packets = self.packets.saturating_add(sent);
         self.sum = (self.sum + lost.min(LOST_MAX) * per_loss).min(FULL);
@@ -66,7 +69,12 @@ impl Suspicion {
 
     /// Moves any later times back to just before `at`, because a clock was set back.
     pub fn rewind_to(&mut self, at: Wall) {
-        let times = [&mut self.raised_at, &mut self.lossy_since, &mut self.confirmed_at];
+        let times = [
+            &mut self.began_at,
+            &mut self.raised_at,
+            &mut self.lossy_since,
+            &mut self.confirmed_at,
+        ];
         for time in times.into_iter().flatten().chain([&mut self.weighed_at]) {
             *time = at.offset_by(-1).min(*time);
         }

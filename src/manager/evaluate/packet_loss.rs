@@ -6,14 +6,24 @@
 //!
 //! Ping and DNS probes report how many of their requests were lost. If a probe gets no reply at
 //! all, its requests count as lost only if the target replies again before it is declared down.
-//! Otherwise they belong to the outage, like all others up to the next reply.
+//! Otherwise they belong to the outage, like all others up to the next reply. But heavy loss causes short
+//! outages by chance, and leaving those out would understate it. So their requests count if the loss just
+//! before makes a run of that length plausible.
 
 use super::lossy::Suspicion;
 use crate::model::stats::Ratio;
 use crate::model::{INITIAL_RTO_US, Measurement, Rules, Wall};
 
 /// The number of recent connections or requests from which packet loss is estimated.
-const WINDOW_LEN: u32 = u128::BITS;
+pub const WINDOW_LEN: u32 = u128::BITS;
+/// The least loss that screens point out, in hundredths of a percent and as a number of packets.
+pub const NOTABLE_SHARE: u64 = 200;
+const NOTABLE_COUNT: u64 = 4;
+/// The number of requests before an outage that show how likely it was. More would be slow to follow new loss.
+const BEFORE_OUTAGE: u32 = 32;
+/// The least probability with which a run of lost requests is put down to chance. That allows for 16 requests
+/// at a loss of 50 %, and for no outage below 15 %.
+const CHANCE_MIN: f64 = 1e-5;
 /// The delay from which a handshake has lost a packet, in microseconds. It is only 80% of the
 /// retransmission timeout, because the second attempt may be faster than normal.
 pub(super) const RETRANSMITTED_US: u64 = INITIAL_RTO_US * 4 / 5;
@@ -32,6 +42,16 @@ impl From<Measurement> for Packets {
     }
 }
 
+/// What has happened since the last reply.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Interruption {
+    #[default]
+    None,
+    Outage,
+    /// A probe failed on the agent's side.
+    Excuse,
+}
+
 /// Tracks which of the most recent connections or requests lost a packet, and whether those are too many.
 #[derive(Debug, Clone, Default)]
 pub struct Loss {
@@ -46,8 +66,7 @@ pub struct Loss {
     /// The number of unanswered attempts since the last reply. They are not counted as packet loss
     /// yet, because they may turn out to be part of an outage.
     unanswered: u32,
-    /// Whether there has been no reply since an outage of the target or the agent's network.
-    is_interrupted: bool,
+    interruption: Interruption,
     /// The normal connect time, estimated from the fastest connections. Some hosts always take more
     /// than a second, so a slow connection alone doesn't prove that a packet was lost.
     baseline_us: Option<u64>,
@@ -55,7 +74,7 @@ pub struct Loss {
     pub suspicion: Option<Box<Suspicion>>,
 }
 
-times!(Loss: suspicion; lost, count, unexcused_count, last_count, unanswered, is_interrupted, baseline_us);
+times!(Loss: suspicion; lost, count, unexcused_count, last_count, unanswered, interruption, baseline_us);
 
 impl Loss {
     /// Records the packets of one probe.
@@ -68,8 +87,9 @@ impl Loss {
             }
             Measurement::Connected(us) => self.record_connect(us),
             Measurement::Answered(lost) => {
-                if !self.is_interrupted {
-                    for _ in 0..lost.saturating_add(self.unanswered).min(WINDOW_LEN) {
+                let run = lost.saturating_add(self.unanswered);
+                if self.is_loss(run) {
+                    for _ in 0..run.min(WINDOW_LEN) {
                         self.push(true);
                     }
                 }
@@ -77,22 +97,34 @@ impl Loss {
             }
         }
         self.unanswered = 0;
-        self.is_interrupted = false;
+        self.interruption = Interruption::None;
         if packets.is_excused {
             self.unexcused_count = 0;
         }
     }
 
-    /// Like [`Loss::interrupt`], after a probe that failed on the agent's side. The route may have changed
-    /// too, so the next connection sets the normal connect time.
+    /// Returns whether the `run` of unanswered requests since the last reply counts as loss.
+    fn is_loss(&self, run: u32) -> bool {
+        match self.interruption {
+            Interruption::None => true,
+            Interruption::Outage => {
+                let before = Ratio(self.share_of_latest(BEFORE_OUTAGE).0, BEFORE_OUTAGE.into());
+                is_notable(before) && before.fraction().powf(run.into()) >= CHANCE_MIN
+            }
+            Interruption::Excuse => false,
+        }
+    }
+
+    /// Leaves out the requests between the last reply and the next, after a probe that failed on the agent's
+    /// side. The route may have changed too, so the next connection sets the normal connect time.
     pub fn excuse(&mut self) {
-        self.interrupt();
+        self.interruption = Interruption::Excuse;
         self.baseline_us = None;
     }
 
-    /// Leaves out the requests that are lost between the last reply and the next, because they are part of an outage.
+    /// Marks the requests that are lost between the last reply and the next as part of an outage.
     pub fn interrupt(&mut self) {
-        self.is_interrupted = true;
+        self.interruption = self.interruption.max(Interruption::Outage);
     }
 
     /// Records a connection that took `us` microseconds to establish.
@@ -147,6 +179,11 @@ impl Loss {
         self.lossy_since().is_some()
     }
 
+    /// Returns when the loss of a lossy row began, which is some time before the verdict.
+    pub fn began_at(&self) -> Option<Wall> {
+        self.suspicion.as_ref()?.began_at.filter(|_| self.is_lossy())
+    }
+
     /// Returns whether the row is lossy, or has been halfway there since it last was beyond suspicion.
     pub fn is_raised(&self) -> bool {
         self.suspicion.as_ref().is_some_and(|suspicion| suspicion.raised_at.is_some())
@@ -183,6 +220,11 @@ impl Loss {
     }
 }
 
+/// Returns whether screens point out this `loss`. Fewer packets are no evidence, whatever their share.
+pub fn is_notable(loss: Ratio) -> bool {
+    loss.0 >= NOTABLE_COUNT && loss.hundredths() >= Some(NOTABLE_SHARE)
+}
+
 /// Returns the highest of several loss ratios, or an empty ratio if there are none.
 pub fn highest_loss(shares: impl Iterator<Item = Ratio>) -> Ratio {
     shares.max_by_key(|share| share.hundredths()).unwrap_or_default()
@@ -207,6 +249,31 @@ mod tests {
             pause(&mut loss);
             loss.record(Measurement::Connected(1_020_000).into());
             assert_eq!(loss.share(), Ratio(lost, 2));
+        }
+    }
+
+    #[test]
+    fn an_outage_is_loss_only_if_the_loss_before_it_makes_it_likely() {
+        let [outage, excuse] = [Loss::interrupt as fn(&mut Loss), Loss::excuse];
+        for (lost_before, pause, run, is_loss) in [
+            (16, outage, 6, true),
+            (16, outage, 16, true),
+            (16, excuse, 6, false),
+            // A cut of two minutes.
+            (16, outage, 24, false),
+            (10, outage, 8, true),
+            (10, outage, 12, false),
+            (4, outage, 6, false),
+            (3, outage, 2, false),
+            (0, outage, 1, false),
+        ] {
+            let mut loss = Loss::default();
+            (0..lost_before).for_each(|_| loss.record(Measurement::Answered(1).into()));
+            loss.record(Measurement::Unanswered(run).into());
+            pause(&mut loss);
+            loss.interrupt();
+            loss.record(Measurement::Answered(0).into());
+            assert_eq!(loss.last_share().0 > 0, is_loss, "{run} after {lost_before}");
         }
     }
 
@@ -294,5 +361,6 @@ mod tests {
             loss.judge(Some(10), Wall(number * 300_000));
         }
         assert_eq!((loss.is_lossy(), loss.share()), (true, Ratio(10, 20)));
+        assert_eq!(loss.began_at(), Some(Wall(201 * 300_000)));
     }
 }

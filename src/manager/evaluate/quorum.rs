@@ -17,8 +17,8 @@
 
 use super::health::State;
 use crate::base::sort::CompactSort;
-use crate::model::DownWhen;
 use crate::model::stats::Ratio;
+use crate::model::{DownWhen, Wall};
 
 /// Returns a target's overall state. `states` holds the target's state according to each of its
 /// agents.
@@ -69,6 +69,13 @@ fn needed_votes(rule: DownWhen, responding: u32) -> u32 {
         DownWhen::AtLeast(quorum) => quorum.min(responding),
     };
     needed.max(1)
+}
+
+/// Returns the time from which enough of a target's agents saw a problem, given when it began for each.
+pub fn agreed_start(rule: DownWhen, starts: &[Option<Wall>]) -> Option<Wall> {
+    let mut known = Vec::from_iter(starts.iter().flatten());
+    known.compact_sort();
+    known.get(needed_votes(rule, starts.len() as u32) as usize - 1).map(|at| **at)
 }
 
 /// Returns the highest loss that enough of a target's agents see, given the `shares` of each. An agent without
@@ -143,5 +150,10 @@ mod tests {
             assert_eq!(agreed_loss(rule, shares.into_iter()), Ratio(lost, 10), "{rule:?}");
             assert_eq!(agreed_loss(rule, [].into_iter()), Ratio(0, 0));
         }
+        let starts = [Some(Wall(2)), None, Some(Wall(1))];
+        assert_eq!(
+            [Any, Majority, All].map(|it| agreed_start(it, &starts)),
+            [starts[2], starts[0], None]
+        );
     }
 }

@@ -20,10 +20,12 @@ pub struct LossAlert {
     pub damper: Damper,
     /// Whether the target was lossy when it last responded.
     pub is_lossy: bool,
+    /// When the loss of the latest alert began. Its messages all give that time, whatever outages come between.
+    pub began_at: Option<Wall>,
 }
 
-times!(LossAlert: damper; is_lossy);
-object_fields!(LossAlert: damper as inline, is_lossy or false);
+times!(LossAlert: damper, began_at; is_lossy);
+object_fields!(LossAlert: damper as inline, is_lossy or false, began_at);
 
 impl LossAlert {
     /// Follows a target that responds. Loss that `is_raised` opens no alert, but shows that the trouble isn't

@@ -54,6 +54,8 @@ pub struct Plot {
     pub link: Option<String>,
     /// One point for each bucket.
     points: Vec<Point>,
+    /// The loss in the whole period. Several points may show the same result.
+    loss: Ratio,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -68,10 +70,6 @@ struct Point {
 }
 
 impl Plot {
-    fn loss(&self) -> Ratio {
-        self.points.iter().map(|point| point.loss).sum()
-    }
-
     fn spreads(&self) -> impl Iterator<Item = Spread> + Clone {
         self.points.iter().filter_map(|point| point.spread)
     }
@@ -91,20 +89,21 @@ impl Plot {
             true => "no answer".to_string(),
             false => NOT_MEASURED.to_string(),
         };
-        text.extend(self.loss().short_percent().map(|share| format!(" · {share} loss")));
+        text.extend(self.loss.short_percent().map(|share| format!(" · {share} loss")));
         let worst = self.points.iter().map(|point| point.loss).max_by_key(|it| it.hundredths());
         let worst = worst.and_then(Ratio::short_percent);
-        if worst != self.loss().short_percent() {
+        if worst != self.loss.short_percent() {
             text.extend(worst.map(|share| format!(", at worst {share}")));
         }
         text
     }
 
     /// Lists the figures of each bucket for the page's script: the median, the minimum, the maximum and the loss.
+    /// A dash stands for probes without an answer.
     fn readings(&self) -> String {
         let readings = self.points.iter().map(|point| {
             let Some(Spread { min_us, p50_us, max_us, .. }) = point.spread else {
-                return String::new();
+                return if point.failures.1 > 0 { "-" } else { "" }.to_string();
             };
             let latencies = [p50_us, min_us, max_us].map(|us| format_ms(Some(us)));
             let loss = point.loss.short_percent().filter(|_| point.loss.0 > 0);
@@ -126,7 +125,8 @@ impl Chart {
             failures: Ratio::default(),
             router_us: quality.gateway().map(|gateway| gateway.p50_us),
         });
-        let plot = Plot { title: String::new(), link: None, points: points.collect() };
+        let loss = buckets.iter().map(QualitySummary::loss).sum();
+        let plot = Plot { title: String::new(), link: None, points: points.collect(), loss };
         Chart { grid, plots: vec![plot], bands }
     }
 
@@ -158,10 +158,11 @@ impl Chart {
             let is_valid = (index - latest.0) as u64 * self.grid.bucket_ms <= millis(interval);
             points.push(if is_valid { latest.1 } else { Point::default() });
         }
-        self.plots.push(Plot { title: title.to_string(), link, points });
+        let loss = buckets.iter().map(|bucket| bucket.loss).sum();
+        self.plots.push(Plot { title: title.to_string(), link, points, loss });
         if self.plots.len() > PLOTS_MAX {
             let indices = (0..self.plots.len()).rev();
-            let best = indices.min_by_key(|index| self.plots[*index].loss().hundredths());
+            let best = indices.min_by_key(|index| self.plots[*index].loss.hundredths());
             self.plots.remove(best.unwrap_or_default());
         }
     }

@@ -4,8 +4,8 @@ use crate::fleet::Selection;
 use crate::manager::board::{Board, LiveRow};
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::packet_loss::highest_loss;
-use crate::model::Datagram;
 use crate::model::alert::{Change, Condition};
+use crate::model::{Datagram, Wall};
 
 /// Describes the highest loss of those `rows` that `audience` may read, as in
 /// `31% packet loss (14 of the last 45 pings)`.
@@ -21,6 +21,18 @@ pub(super) fn describe_loss(rows: &[&LiveRow], audience: &Selection) -> Option<S
     Some(format!("{percent} packet loss ({} of the last {} {packets})", loss.0, loss.1))
 }
 
+/// Returns when the loss of `target`, which has been lossy `since` that time, began for `audience`.
+pub(super) fn loss_start(
+    board: &Board,
+    target: TargetNo,
+    since: Wall,
+    audience: &Selection,
+) -> Wall {
+    let live = &board.targets[target];
+    let began_at = live.loss.began_at.map_or(since, |at| at.min(since));
+    audience.visible_since(&board.catalogue, &live.name, began_at, Wall::LAST)
+}
+
 /// Returns what an alert about a `change` of `target` adds about its loss.
 pub(super) fn loss_details(
     board: &Board,
@@ -33,7 +45,6 @@ pub(super) fn loss_details(
         if board.targets[target].loss.damper.is_chronic {
             details.push("it keeps coming back, so the all-clear waits for three good days".into());
         }
-        details.push("loss=0 turns this warning off".into());
     } else if matches!(change.is.condition, Condition::Down | Condition::Flapping)
         || change.was.condition == Condition::Down
     {

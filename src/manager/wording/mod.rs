@@ -27,7 +27,7 @@ use change::{
     is_between_losses, is_only_unstable, lost_sites, sites_of_past_loss, unstable_sites,
     visible_failure,
 };
-use loss::loss_details;
+use loss::{loss_details, loss_start};
 use site::{SiteText, line_conditions};
 
 impl Wording for BoardView<'_> {
@@ -48,6 +48,9 @@ impl Wording for BoardView<'_> {
         let board = self.board;
         if let Some(SubjectIndex::Target(target)) = board.find_subject(&change.subject) {
             board.targets[target].extend_across_pauses(&mut change);
+            if change.was.condition == Condition::Lossy && change.is.is_fine() {
+                change.was.since = loss_start(board, target, change.was.since, audience);
+            }
             if change.was.condition == Condition::Down && change.lasted().is_some() {
                 change.was.since = board.visible_start(target, change.was.since, audience);
             }
@@ -146,8 +149,11 @@ impl Wording for BoardView<'_> {
             details.push(format!("it is {STILL_UNSTABLE}, and {meaning}"));
         }
         if let Some(SubjectIndex::Target(target)) = self.board.find_subject(&change.subject) {
-            if change.is.condition == Condition::Lossy && verdict.notice().is_some() {
-                details.push(format!("it keeps dropping out, and {SHORT_ONES_OMITTED}"));
+            if change.is.condition == Condition::Lossy {
+                dated.is.since = loss_start(self.board, target, change.is.since, selection);
+                if verdict.notice().is_some() {
+                    details.push(format!("it keeps dropping out, and {SHORT_ONES_OMITTED}"));
+                }
             }
             details.extend(loss_details(self.board, target, change, selection));
         }

@@ -203,7 +203,7 @@ fn a_warning_outlasts_restarts_and_ends_with_the_loss() {
             assert_eq!(story(site), "t0 lossy, t0 fine");
 
             let event = &warnings_and_all_clears(site)[0].event;
-            assert!(event.text.contains(" pings); loss=0 turns"), "{}", event.text);
+            assert!(event.text.ends_with("; loss=0 turns this warning off"), "{}", event.text);
             assert!(event.json().contains(r#""state":"slow""#) && !event.urgency().wakes());
             for Told { event, .. } in &site.told {
                 let read =
@@ -269,6 +269,61 @@ fn loss_that_causes_outages_is_one_problem_and_they_mention_it() {
             assert!(site.texts("phone").concat().contains("packet loss"));
         });
     }
+}
+
+#[test]
+fn the_figure_includes_the_outages_that_loss_causes_but_no_cut() {
+    for (interval_s, factor) in sample(INTERVALS) {
+        with_hosts(&devices(4), interval_s, 1, |site| {
+            site.lossy = devices(4).into_iter().zip([0, 20, 50, 65]).collect();
+            site.run(HOUR * factor, &clean);
+            site.dead = devices(3);
+            site.run(3 * MINUTE * factor, &clean);
+            site.dead.clear();
+            site.run(5 * HOUR * factor, &clean);
+            let report = site.report();
+            for (number, (_, percent)) in site.lossy.iter().enumerate() {
+                let target =
+                    report.targets.iter().find(|it| it.name.as_str() == format!("t{number}"));
+                let found = target.unwrap().agents[0].1.counted.loss.hundredths().unwrap();
+                eprintln!("{interval_s} s, {percent} %: {found}");
+                // The first five minutes were clean.
+                assert!(found.abs_diff(percent * 100) <= 200.min(percent * 100));
+            }
+        });
+    }
+}
+
+#[test]
+fn all_messages_give_the_start_of_the_loss_and_each_names_its_setting_once() {
+    with_hosts(&devices(8), 10, 1, |site| {
+        site.lossy = losing(&devices(8), 30);
+        site.run(30 * MINUTE, &clean);
+        site.dead = vec![device(0)];
+        site.run(3 * MINUTE, &clean);
+        site.dead.clear();
+        site.run(15 * MINUTE, &clean);
+        site.lossy.clear();
+        site.run(45 * MINUTE, &clean);
+
+        let mut told = Vec::from_iter(site.told.iter().filter(|it| it.receiver == "phone"));
+        told.retain(|it| it.event.is.condition == Condition::Lossy);
+        for message in told.chunk_by(|a, b| a.second == b.second) {
+            assert_eq!(message.iter().filter(|it| it.event.text.contains("loss=0")).count(), 1);
+        }
+        let mut texts = site.texts("phone");
+        texts.retain(|text| text.starts_with("t0 ") && !text.starts_with("t0 down"));
+        assert!(texts.len() == 3 && texts[1].contains("responds again"), "{texts:#?}");
+        let start = |text: &str| {
+            text.split_once(" UTC").map(|(head, _)| head[head.len() - 5..].to_string())
+        };
+        assert!(texts.iter().all(|text| start(text) == start(texts[0])), "{texts:#?}");
+        let all_clear = site.told.iter().rfind(|it| it.event.text == texts[2]).unwrap();
+        assert!(
+            (5 * MINUTE..7 * MINUTE).contains(&site::second_of(all_clear.event.was.since)),
+            "{texts:#?}"
+        );
+    });
 }
 
 #[test]

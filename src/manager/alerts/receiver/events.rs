@@ -72,6 +72,7 @@ impl Receiver {
             source.add_details(event, &self.part);
         }
         self.mention_remaining_outages(source, &mut events);
+        self.mention_loss_setting(&mut events);
         (events, unwanted)
     }
 

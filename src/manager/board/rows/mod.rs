@@ -24,6 +24,7 @@ use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, IndexRange, RowNo, TargetNo};
 use crate::manager::evaluate::lost_target;
 use crate::manager::evaluate::own_address::Voter;
+use crate::manager::evaluate::quorum::agreed_start;
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::row_driver::{self, RowRef, RowUpdate};
 use crate::manager::evaluate::timeline::{Timeline, keep_latest};
@@ -420,6 +421,13 @@ impl Rows {
     /// Returns whether a target that is slow is so because it loses packets, according to any agent.
     pub fn is_lossy(&self, target: TargetNo) -> bool {
         self.of_target(target).any(|row| self.is_row_lossy(row))
+    }
+
+    /// Returns when the loss began that makes a target lossy.
+    pub fn loss_began_at(&self, target: TargetNo) -> Option<Wall> {
+        let responding = self.of_target(target).filter(|row| self.timeline(*row).responds());
+        let starts = responding.map(|row| self.rows[row].current().loss().began_at());
+        agreed_start(self.rules(target).down_when, &Vec::from_iter(starts))
     }
 
     /// Returns whether enough agents see a target lose more packets than it should, if not enough to be lossy.

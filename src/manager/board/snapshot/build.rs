@@ -245,6 +245,9 @@ fn row_status(
     let timeline = board.rows.timeline(row_no);
     let state = perspective.row_state(board, row_no, now);
     let last = row.last.as_ref();
+    let is_lossy = state == State::Slow && board.rows.is_row_lossy(row_no);
+    let loss_began_at =
+        row.current().loss().began_at().filter(|_| is_lossy && perspective == Perspective::Screen);
     RowStatus {
         target: row.target.name.clone(),
         address: row.target.full_address(),
@@ -252,7 +255,7 @@ fn row_status(
         interval: row.target.interval,
         first_within: row.target.interval.min(FIRST_PROBE_WITHIN) + row.target.timeout,
         state,
-        since: row.since(state, timeline),
+        since: loss_began_at.or(row.since(state, timeline)),
         flapping: timeline.flapping(now).is_some(),
         wrong_answers: row
             .wrong_answers(now)
@@ -267,7 +270,7 @@ fn row_status(
         text: row.status_text(),
         loss: row.current().loss().share(),
         own_loss: row.current().loss().own_share(),
-        is_lossy: state == State::Slow && board.rows.is_row_lossy(row_no),
+        is_lossy,
         recent: row.recent.to_vec(),
         certificate: row.certificate.as_deref().cloned(),
         last_run: row.last_run,
@@ -292,6 +295,9 @@ fn overall(board: &Board, target: TargetNo, perspective: Perspective, now: Wall)
     let state = perspective.target_state(board, target, now);
     let state_of = |row| perspective.row_state(board, row, now);
     let rows_in = |state: State| rows.of_target(target).filter(move |row| state_of(*row) == state);
+    let is_lossy = state == State::Slow && rows.is_lossy(target);
+    let loss_began_at =
+        (is_lossy && perspective == Perspective::Screen).then(|| rows.loss_began_at(target));
     let since = match timeline.latest() {
         Some((latest, since)) if latest == state => Some(since),
         _ => rows_in(state).filter_map(|row| rows[row].since(state, rows.timeline(row))).max(),
@@ -303,9 +309,10 @@ fn overall(board: &Board, target: TargetNo, perspective: Perspective, now: Wall)
 
     OverallStatus {
         state,
-        since,
+        since: loss_began_at.flatten().or(since),
         flapping: timeline.flapping(now).is_some(),
-        is_lossy: state == State::Slow && rows.is_lossy(target),
+        is_lossy,
+        ignores_loss: rows.rules(target).ignores_loss,
         own_loss: agreed_loss(rows.rules(target).down_when, own_losses),
         has_wrong_answers: rows.wrong_answers(target, now).next().is_some()
             || live.steadiness.broken_server.is_some()

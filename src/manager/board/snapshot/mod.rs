@@ -16,7 +16,7 @@ use crate::base::sort::CompactSort;
 use crate::base::time_zone::Zone;
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::packet_loss::highest_loss;
+use crate::manager::evaluate::packet_loss::{highest_loss, is_notable};
 use crate::manager::evaluate::site::{CurrentLine, LineState};
 use crate::manager::silences::Cause;
 use crate::model::heartbeat::JobRun;
@@ -96,11 +96,13 @@ pub struct OverallStatus {
     ///
     /// For a state other than up, slow or down, each agent that reports the state may have entered
     /// it at a different time, and the latest of these times is used. For the stale state (no
-    /// recent results), an agent's time is that of its last result.
+    /// recent results), an agent's time is that of its last result. Screens date a lossy target from the start of its loss.
     pub since: Option<Wall>,
     pub flapping: bool,
     /// Whether the state is slow because the target loses packets.
     pub is_lossy: bool,
+    /// Whether the target has `loss=0`.
+    pub ignores_loss: bool,
     /// The highest [`RowStatus::own_loss`] that as many agents see as `down_when` asks for.
     pub own_loss: Ratio,
     /// Whether some agent often gets wrong answers between successes.
@@ -265,6 +267,12 @@ impl OverallStatus {
     /// Returns whether the target is paused. It is then also muted, and its state is unknown.
     pub fn is_paused(&self) -> bool {
         self.muted == Some(Cause::Paused)
+    }
+
+    /// Returns the loss of a target that responds, if screens point it out. It may be well below the target's limit.
+    pub fn notable_loss(&self) -> Option<Ratio> {
+        Some(self.own_loss)
+            .filter(|loss| is_notable(*loss) && self.state.responds() && !self.ignores_loss)
     }
 
     pub fn is_unstable(&self) -> bool {

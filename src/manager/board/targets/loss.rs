@@ -24,6 +24,9 @@ impl LiveTarget {
             self.loss = LossAlert::default();
         } else if rows.target_timeline(target).responds() && !self.announced.is(Condition::Down) {
             let lossy_since = self.announced.since(Condition::Lossy);
+            if lossy_since.is_some() && self.loss.damper.open_since.is_none() {
+                self.loss.began_at = rows.loss_began_at(target).or(lossy_since);
+            }
             let is_raised = rows.has_raised_loss(target, now);
             self.loss.follow(lossy_since, is_raised, &self.steadiness.notice, now);
         }
@@ -53,7 +56,7 @@ impl Targets {
             if rules.loss.is_none() || !audience.has_target(&self[dependency].name) {
                 continue;
             }
-            let LossAlert { damper, is_lossy } = self[dependency].loss;
+            let LossAlert { damper, is_lossy, .. } = self[dependency].loss;
             let lossy_until = if is_lossy { Some(Wall::LAST) } else { damper.seen_at };
             facts.explained_until = facts.explained_until.max(lossy_until);
             let mut losses = rows.views_of(dependency).map(|row| row.current().loss());

@@ -4,7 +4,7 @@ use super::HistoryWindow;
 use super::long_term::days::Days;
 use crate::fleet::Selection;
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::packet_loss::{highest_loss, was_lossy};
+use crate::manager::evaluate::packet_loss::{WINDOW_LEN, highest_loss, is_notable, was_lossy};
 use crate::manager::evaluate::quorum::agreed_loss;
 use crate::manager::evaluate::site::QualitySummary;
 use crate::manager::evaluate::timeline::periods_in;
@@ -15,11 +15,6 @@ use crate::model::stats::Ratio;
 use crate::model::stats::buckets::{Bucket, Grid};
 use crate::model::stats::charts::{Charts, Probes, Series};
 use crate::model::{DownWhen, Name, Wall};
-
-/// The packet loss that pages point out, in hundredths of a percent.
-pub const NOTABLE_LOSS: u64 = 200;
-/// The number of lost packets that it takes to mark a bar.
-const LOST_MIN: u64 = 4;
 
 /// One bar of a chart: a target's uptime and probe counts for an hour or a day.
 #[derive(Debug, Clone, Default)]
@@ -56,7 +51,7 @@ fn has_many_failures(probes: Probes) -> bool {
 
 /// Returns whether one agent's `counts` make a bar poor, although the agent's line lost the
 /// fraction `line_loss` of its packets meanwhile.
-fn is_poor(counts: &Bucket, line_loss: f64) -> bool {
+pub(super) fn is_poor(counts: &Bucket, line_loss: f64) -> bool {
     // The line explains up to twice its own loss, and what chance adds to that.
     let beyond_line = |lost: u64, total: u64| {
         let expected = total as f64 * line_loss;
@@ -66,12 +61,36 @@ fn is_poor(counts: &Bucket, line_loss: f64) -> bool {
     let Bucket { probes, loss: Ratio(lost, sent), .. } = *counts;
     let lost = beyond_line(lost, sent);
     let failed = beyond_line(probes.lost.into(), probes.probes.into()) as u32;
-    (lost >= LOST_MIN && Ratio(lost, sent).hundredths() >= Some(NOTABLE_LOSS))
-        || has_many_failures(Probes { lost: failed, ..probes })
+    is_notable(Ratio(lost, sent)) || has_many_failures(Probes { lost: failed, ..probes })
 }
 
-/// Returns the fraction of packets that an agent's network loses on the way to a target.
-fn loss_on_the_way(line: &QualitySummary, is_in_lan: bool) -> f64 {
+/// Returns the indices of the `bars` whose loss is notable together with that of their neighbours. At a long
+/// interval, one bar has too few packets to show any but heavy loss. `line_loss` returns that of a bar's line.
+fn poor_together(bars: &[Bucket], line_loss: &dyn Fn(usize) -> f64) -> Vec<usize> {
+    let mut poor = Vec::new();
+    for first in (0..bars.len()).filter(|index| bars[*index].loss.0 > 0) {
+        let mut total = Bucket::default();
+        let mut expected = 0.0;
+        let mut losing = Vec::new();
+        for (index, Bucket { loss, .. }) in bars.iter().enumerate().skip(first) {
+            if total.loss.1 + loss.1 > WINDOW_LEN.into() {
+                break;
+            }
+            total.loss = [total.loss, *loss].into_iter().sum();
+            expected += loss.1 as f64 * line_loss(index);
+            losing.extend((loss.0 > 0).then_some(index));
+        }
+        if losing.len() > 1 && is_poor(&total, expected / total.loss.1 as f64) {
+            poor.extend(losing);
+        }
+    }
+    poor
+}
+
+/// Returns the fraction of packets that an agent's network lost on the way to a target, during some bars of its line.
+pub(super) fn loss_on_the_way(bars: &[QualitySummary], is_in_lan: bool) -> f64 {
+    let mut line = QualitySummary::default();
+    bars.iter().for_each(|bar| line.merge(bar));
     // Unconfirmed loss may be that of the target itself.
     let applies = !line.is_unconfirmed() && (!is_in_lan || line.lan_explains_loss());
     if applies && line.loss().0 > 0 { line.loss().fraction() } else { 0.0 }
@@ -89,13 +108,29 @@ impl HistoryWindow<Charts> {
     ) -> Vec<Probes> {
         let mut totals = vec![Probes::default(); by.size().1];
         let agents = self.agents_of(target).filter(|name| agent.is_none_or(|agent| agent == *name));
-        for counts in agents.flat_map(|agent| self.counts(target, agent, selection)) {
-            for (sum, probes) in totals.iter_mut().zip(counts.counts(by, now).map(|bar| bar.probes))
+        for agent in agents {
+            for (sum, bar) in totals.iter_mut().zip(self.series(target, agent, by, now, selection))
             {
-                sum.add(probes);
+                sum.add(bar.probes);
             }
         }
         totals
+    }
+
+    /// Returns one agent's counts in each bar of `series`, oldest first.
+    pub(super) fn series(
+        &self,
+        target: &Name,
+        agent: &Name,
+        series: Series,
+        now: Wall,
+        selection: &Selection,
+    ) -> Vec<Bucket> {
+        let mut bars = vec![Bucket::default(); series.size().1];
+        for counts in self.counts(target, agent, selection) {
+            bars.iter_mut().zip(counts.counts(series, now)).for_each(|(sum, bar)| sum.merge(&bar));
+        }
+        bars
     }
 
     /// Returns a target's bars for the buckets of `grid`, overall or as `agent` saw them.
@@ -158,26 +193,32 @@ impl HistoryWindow<Charts> {
         let same = Series::ALL.into_iter().find(|series| series.grid(now) == grid);
         let finest = Series::ALL.into_iter().find(|series| series.begins(now) <= grid.from);
         let series = same.or(finest).unwrap_or(Series::Days);
-        let bars = series.grid(now);
+        let spans = series.grid(now);
+        let bars = self.series(target, agent, series, now, selection);
 
         let mut judged = vec![(Bucket::default(), false); grid.count];
-        for counts in self.counts(target, agent, selection) {
-            for (span, mut bar) in bars.buckets().zip(counts.counts(series, now)) {
-                if same.is_none() {
-                    // The failures of an outage would mark the buckets beside it.
-                    bar.probes.lost = 0;
-                }
-                judged[grid.indices(span)].iter_mut().for_each(|(sum, _)| sum.merge(&bar));
+        for (span, mut bar) in spans.buckets().zip(bars.iter().copied()) {
+            if same.is_none() {
+                // The failures of an outage would mark the buckets beside it.
+                bar.probes.lost = 0;
             }
+            judged[grid.indices(span)].iter_mut().for_each(|(sum, _)| sum.merge(&bar));
         }
-        if judged.iter().any(|(counts, _)| is_poor(counts, 0.0)) {
-            let line = self.line_chart(agent, series.size(), now);
-            let is_in_lan = self.is_in_lan_of(target, agent) == Some(true);
-            for ((counts, verdict), span) in judged.iter_mut().zip(grid.buckets()) {
-                let mut quality = QualitySummary::default();
-                line[bars.indices(span)].iter().for_each(|part| quality.merge(part));
-                *verdict = is_poor(counts, loss_on_the_way(&quality, is_in_lan));
-            }
+        if !judged.iter().any(|(counts, _)| is_poor(counts, 0.0))
+            && poor_together(&bars, &|_| 0.0).is_empty()
+        {
+            return judged;
+        }
+
+        let line = self.line_chart(agent, series.size(), now);
+        let is_in_lan = self.is_in_lan_of(target, agent) == Some(true);
+        for ((counts, verdict), span) in judged.iter_mut().zip(grid.buckets()) {
+            *verdict = is_poor(counts, loss_on_the_way(&line[spans.indices(span)], is_in_lan));
+        }
+        let line_losses = Vec::from_iter(line.chunks(1).map(|bar| loss_on_the_way(bar, is_in_lan)));
+        let poor = poor_together(&bars, &|index| line_losses[index]);
+        for (_, span) in spans.buckets().enumerate().filter(|(index, _)| poor.contains(index)) {
+            judged[grid.indices(span)].iter_mut().for_each(|(_, verdict)| *verdict = true);
         }
         judged
     }
@@ -229,6 +270,20 @@ mod tests {
             let probes = Probes { probes: sent as u32, lost: failed };
             let counts = Bucket { probes, loss: Ratio(lost, sent), spread: None };
             assert_eq!(is_poor(&counts, line_loss), expected, "{counts:?}, {line_loss}");
+        }
+    }
+
+    #[test]
+    fn bars_with_few_packets_are_judged_together() {
+        for (lost, sent, line_loss, expected) in [
+            (&[1, 0, 2, 1, 0, 0, 0, 0, 1][..], 30, 0.0, &[0, 2, 3][..]),
+            (&[1, 0, 2, 1], 30, 0.03, &[]),
+            (&[1, 0, 2, 0, 1], 30, 0.0, &[]),
+            (&[3, 3, 3], 360, 0.0, &[]),
+        ] {
+            let bars =
+                lost.iter().map(|lost| Bucket { loss: Ratio(*lost, sent), ..Bucket::default() });
+            assert_eq!(poor_together(&Vec::from_iter(bars), &|_| line_loss), expected, "{lost:?}");
         }
     }
 

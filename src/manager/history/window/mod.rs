@@ -13,6 +13,7 @@ mod evaluation;
 mod loading;
 mod long_failures;
 mod long_term;
+mod ongoing_loss;
 mod outages;
 pub(super) mod reading;
 mod sites;
@@ -35,9 +36,10 @@ use crate::model::maintenance::Span;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{Id, Name, Wall};
 
-pub use charts::{Bar, NOTABLE_LOSS};
+pub use charts::Bar;
 pub use loading::oldest;
 pub(super) use long_term::LongTermFiles;
+pub use ongoing_loss::OngoingLoss;
 pub use outages::{OUTAGES_MAX, Outage, closest_cause};
 pub use reading::has_deleted_records;
 

@@ -4,15 +4,18 @@
 //! terminal's remaining lines go to the targets, beginning with the problems and ending with the devices
 //! that are off. A target gets a row of the table if there is space, and otherwise only its name in a list.
 
+use std::cmp::Reverse;
+
 use super::plain::{is_off, join_tables, problem_tables, targets_table};
 use super::sites::sites_table;
 use crate::base::sort::CompactSort;
-use crate::base::text::wrap;
+use crate::base::text::{self, wrap};
 use crate::base::units::pluralize;
 use crate::fleet::Fleet;
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{Devices, Snapshot, TargetStatus};
 use crate::manager::export::ExportRow;
+use crate::model::stats::Ratio;
 use crate::model::wording::{SILENCED, Status};
 
 /// Number of sites without a problem that keep their lines while targets lack space.
@@ -45,22 +48,34 @@ impl<'a> BriefStatus<'a> {
         let targets = self.targets();
         if targets.len() < rows {
             let whole = self.join(&self.overview(usize::MAX), self.table(&targets));
-            if whole.lines().count() <= rows {
+            if self.height(&whole) <= rows {
                 return whole;
             }
         }
         let overview = self.overview(HEALTHY_SITES_MIN);
         // A blank line separates the targets from the rest.
-        let used = self.join(&overview, String::new()).lines().count() + 1;
+        let used = self.height(&self.join(&overview, String::new())) + 1;
         self.join(&overview, self.fit_targets(&targets, rows.saturating_sub(used).max(rows / 3)))
     }
 
-    /// Returns all targets: the problems with alerts, then those without, then the rest, and last the
-    /// devices that are off.
+    /// Returns the number of lines that `text` takes. Commands aren't wrapped, so the terminal does that.
+    fn height(&self, text: &str) -> usize {
+        text.lines().map(|line| text::width(line).div_ceil(self.width.max(1)).max(1)).sum()
+    }
+
+    /// Returns all targets: the problems with alerts, then those without, then the rest by their loss, and last
+    /// the devices that are off.
     fn targets(&self) -> Vec<TargetStatus<'a>> {
         let mut targets = self.snapshot.targets_by_severity();
-        targets
-            .compact_sort_by_key(|target| (is_off(target), target.concern(), !is_unusual(target)));
+        targets.compact_sort_by_key(|target| {
+            let loss = target.notable_loss().filter(|_| !is_unusual(target));
+            (
+                is_off(target),
+                target.concern(),
+                !is_unusual(target),
+                Reverse(loss.map(Ratio::hundredths)),
+            )
+        });
         targets
     }
 
@@ -78,10 +93,11 @@ impl<'a> BriefStatus<'a> {
         join_tables(&[overview.to_string(), targets, FOOTER.to_string()], self.width)
     }
 
-    /// Names as many of `targets` as possible in `rows` lines. Those that are neither up nor off
+    /// Names as many of `targets` as possible in `rows` lines. Those that have a problem or lose packets
     /// keep their rows of the table, with the reason, even if that leaves others unnamed.
     fn fit_targets(&self, targets: &[TargetStatus<'_>], rows: usize) -> String {
-        let unusual = targets.partition_point(needs_attention);
+        let unusual =
+            targets.partition_point(|it| needs_attention(it) || it.notable_loss().is_some());
         // No line has more names than this, which bounds the work for a large fleet.
         let names_max = rows.saturating_mul(self.width / 3);
         let render = |tabled: usize, listed: usize| {
@@ -139,7 +155,12 @@ fn list_names(targets: &[TargetStatus<'_>], count: usize, width: usize) -> Strin
 
 fn label(target: &TargetStatus<'_>) -> String {
     let state = if target.is_partly_down { "partly up" } else { target.counted_as().as_str() };
-    if target.is_silenced() { format!("{state}, {SILENCED}") } else { state.to_string() }
+    let loss = if target.notable_loss().is_some() && !target.is_lossy { " with loss" } else { "" };
+    if target.is_silenced() {
+        format!("{state}{loss}, {SILENCED}")
+    } else {
+        format!("{state}{loss}")
+    }
 }
 
 /// Returns the largest number up to `max` that `is_allowed`, or zero. All smaller ones must be too.
@@ -238,6 +259,26 @@ mod tests {
         let text = fitted(40, 1, 23);
         assert_eq!(text.matches("device-").count(), 40, "{text}");
         assert_eq!(tabled(&text)[0], "device-039", "{text}");
+    }
+
+    #[test]
+    fn the_only_site_has_all_targets_and_those_that_lose_packets_keep_their_rows() {
+        let names = Vec::from_iter((0..200).map(|number| format!("device-{number:03}")));
+        let mut play =
+            Play::new(&["a"], &Vec::from_iter(names.iter().map(String::as_str)), MAJORITY);
+        play.fleet.targets.iter_mut().for_each(|it| it.address = "203.0.113.7:80".parse().unwrap());
+        play.show(0);
+        play.rows(0, "a", &"+".repeat(200));
+        for (target, lost) in [("device-150", 3), ("device-160", 4), ("device-170", 6)] {
+            for second in 1..30 {
+                let is_lost = second % 2 == 0 && second <= 2 * lost;
+                play.sees(second, "a", target, if is_lost { 1_001_000 } else { 900 }, None);
+            }
+        }
+        play.settle(30);
+        let text = fit(&play, 23);
+        assert_eq!(tabled(&text), ["device-170", "device-160"], "{text}");
+        assert!(text.contains("20% packet loss") && !text.contains("(others)"), "{text}");
     }
 
     #[test]

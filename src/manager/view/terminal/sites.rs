@@ -2,7 +2,7 @@
 //!
 //! In the short form of `status`, each group counts as a site, and so does each agent that is in no
 //! group. A target is counted where the status page lists it: in its group, or else at the site of
-//! which it is a device.
+//! which it is a device. If there is only one site, the remaining targets are that site's too.
 
 use std::collections::HashMap;
 
@@ -166,8 +166,10 @@ pub(super) fn sites_table(
     }
 
     let groups: HashMap<_, _> = fleet.targets.iter().map(|t| t.name_and_group()).collect();
+    let only_site =
+        agents.first().filter(|it| it.is_only_site && fleet.groups_of(&it.name).is_empty());
     for target in snapshot.targets_by_severity() {
-        let agent = devices.site_of(target.name);
+        let agent = devices.site_of(target.name).or(only_site.map(|agent| &agent.name));
         let name = match groups.get(target.name) {
             Some(Some(group)) => Some(*group),
             _ => agent.map(|agent| fleet.own_group(agent).unwrap_or(agent)),
@@ -175,7 +177,7 @@ pub(super) fn sites_table(
         let site = sites.entry(name.map_or(OTHERS, Name::as_str).to_string()).or_default();
         site.add_target(&target);
         // An agent that shares its group has a line of its own only for its devices.
-        if let (Some(agent), None) = (agent, site.worst_agent) {
+        if let (Some(agent), None) = (devices.site_of(target.name), site.worst_agent) {
             site.worst_agent = agents.iter().position(|other| other.name == *agent);
         }
     }

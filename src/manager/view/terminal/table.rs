@@ -74,8 +74,12 @@ impl<'s> Table<'s> {
     fn build(mut self, spare_lines: usize) -> Vec<StyledLine> {
         let Table { snapshot, targets, columns, purpose, .. } = self;
         let index = AgentIndex::new(&snapshot.agents);
-        let notes = Vec::from_iter(targets.iter().map(|it| Notes::new(it, &index, snapshot)));
-        let problems = targets.iter().zip(&notes).filter(|(target, _)| target.has_problem());
+        let notes =
+            Vec::from_iter(targets.iter().map(|it| Notes::new(it, &index, snapshot, columns)));
+        let problems = targets
+            .iter()
+            .zip(&notes)
+            .filter(|(it, _)| it.has_problem() || it.notable_loss().is_some());
         let longest = problems.map(|(_, notes)| text::width(&notes.essential)).max();
         let reserved = longest.unwrap_or(0).clamp(NOTES_RESERVED, REASON_RESERVED_MAX);
 
@@ -217,7 +221,12 @@ struct Notes {
 }
 
 impl Notes {
-    fn new(target: &TargetStatus<'_>, index: &AgentIndex<'_>, snapshot: &Snapshot) -> Notes {
+    fn new(
+        target: &TargetStatus<'_>,
+        index: &AgentIndex<'_>,
+        snapshot: &Snapshot,
+        columns: usize,
+    ) -> Notes {
         let agents = index.of(target);
         // Without its agents, a target's last error says nothing about the present.
         let cause = describe_missing_agents(target, &agents).or_else(|| reason(target));
@@ -225,6 +234,11 @@ impl Notes {
         let mut notes = Vec::from_iter(cause.map(|text| {
             if text == Reason::Refused.category() { format!("connection {text}") } else { text }
         }));
+        if let Some(loss) =
+            target.notable_loss().filter(|_| !target.is_lossy && columns < STATISTICS_MIN)
+        {
+            notes.extend(loss.short_percent().map(|share| format!("{share} packet loss")));
+        }
         if let Some(failed) = unconfirmed_failure(target) {
             notes.push(format!("last check: {}", FailureDetail::without_destination(&failed.text)));
         }

@@ -11,9 +11,10 @@ use crate::base::html::{Html, ToHtml, element, html};
 use crate::base::text::truncate;
 use crate::base::time_zone::Zone;
 use crate::manager::board::{State, TargetStatus};
+use crate::manager::evaluate::packet_loss::{NOTABLE_SHARE, is_notable};
 use crate::manager::history::trends::Bar;
 use crate::manager::history::uptime::Uptime;
-use crate::manager::history::window::{NOTABLE_LOSS, Outage};
+use crate::manager::history::window::Outage;
 use crate::manager::view::chart_axes::format_ms;
 use crate::manager::view::locations::{
     StateClass, certificate_remarks, class, current_latency, describe_missing_agents,
@@ -123,6 +124,13 @@ pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> Html {
     let is_warning = class(status) == StateClass::Up && !notes.is_empty() && !is_harmless;
     let notes = Html::text(notes.join(" · "));
     if is_warning { element("b class=\"slow\"", &notes) } else { notes }
+}
+
+/// Says since when a target has been losing packets, if it has. The notes of a lossy one name the loss.
+pub fn describe_loss_start(view: &View, target: &ListedTarget) -> Html {
+    let Some(since) = target.loss_since else { return Html::default() };
+    let subject = if target.overall.is_lossy { "" } else { "packet loss " };
+    html!("{}since about {}", subject, view.format_time(since))
 }
 
 /// Describes a heartbeat's last run and when the next one is due. Empty for any other target.
@@ -279,6 +287,8 @@ pub struct Table<'v> {
     pub scale: Scale,
     /// The age of the oldest data in any row of the table.
     pub age: Duration,
+    /// Whether the rows say when their loss began.
+    pub dates_loss: bool,
 }
 
 impl<'v> Table<'v> {
@@ -286,7 +296,7 @@ impl<'v> Table<'v> {
     /// the combined uptime of all rows, and is only used to find out how far back the history goes.
     pub fn new(view: &'v View, series: Series, total: &UptimeSummary) -> Table<'v> {
         let age = view.now.since(total.since.unwrap_or(view.now));
-        Table { view, scale: Scale::new(age, series), age }
+        Table { view, scale: Scale::new(age, series), age, dates_loss: false }
     }
 
     /// Returns whether the recorded history is too short for hourly bars.
@@ -381,14 +391,18 @@ impl<'v> Table<'v> {
         let recent = |us: Option<u64>| if is_responding { format_ms(us) } else { String::new() };
         let loss = match agent {
             _ if !is_responding => None,
-            Some(_) => status.loss.short_percent(),
-            None => status
-                .own_loss
-                .short_percent()
-                .filter(|_| status.own_loss.hundredths() >= Some(NOTABLE_LOSS)),
+            Some(_) => Some(status.loss),
+            None => Some(status.own_loss)
+                .filter(|it| it.0 > 1 && it.hundredths() >= Some(NOTABLE_SHARE)),
         };
-        let loss =
-            loss.map(|share| if share == "0%" { element("i", share) } else { Html::text(share) });
+        let loss = loss.and_then(|loss| {
+            let share = loss.short_percent()?;
+            Some(if is_notable(loss) && !status.ignores_loss {
+                Html::text(share)
+            } else {
+                element("i", share)
+            })
+        });
 
         let cells = [
             ("th scope=\"row\" class=\"marker\"", heading),
@@ -407,9 +421,10 @@ impl<'v> Table<'v> {
     }
 
     /// Formats the line below a target's row on the status page: the reason for a failure, a
-    /// heartbeat's runs, and the address.
-    pub fn detail_line(&self, status: &TargetStatus<'_>) -> Html {
-        let mut parts = vec![notes_html(self.view, status), describe_runs(self.view, status)];
+    /// heartbeat's runs, the `loss_start`, and the address.
+    pub fn detail_line(&self, status: &TargetStatus<'_>, loss_start: Html) -> Html {
+        let mut parts =
+            vec![notes_html(self.view, status), loss_start, describe_runs(self.view, status)];
         if shows_address_below(status) {
             let target = self.view.find(status.name.as_str());
             parts.extend(target.and_then(|target| self.view.address(target)).map(Html::text));

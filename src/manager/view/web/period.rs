@@ -18,6 +18,8 @@ use crate::model::stats::buckets::Grid;
 use crate::model::stats::charts::Series;
 use crate::net::http::request::percent_encode;
 
+/// The ID of the chart. Links to other periods lead there, because a phone would otherwise show the page's top.
+const CHART: &str = "chart";
 /// The number of parts of a chart on which a user can click. Each leads to a period of two parts.
 const ZOOM_PARTS: u64 = 8;
 /// A chart isn't narrowed to fewer of its finest buckets than this.
@@ -26,6 +28,13 @@ const BUCKETS_MIN: u64 = 20;
 pub const LISTED_DAYS: u32 = 30;
 
 impl ChartRange {
+    fn longer_than(length: Duration) -> ChartRange {
+        ChartRange::ALL
+            .into_iter()
+            .find(|range| range.length() > length)
+            .unwrap_or(ChartRange::Year)
+    }
+
     fn length(self) -> Duration {
         match self {
             ChartRange::Hour => HOUR,
@@ -50,8 +59,8 @@ pub struct Period<'p> {
 }
 
 impl<'p> Period<'p> {
-    /// Returns the period that `query` asks for. The default is the last day, or the last hour if the
-    /// history is short or a problem began recently.
+    /// Returns the period that `query` asks for. The default is the shortest range that shows the start of
+    /// a current problem. Without one, it is the last day, or the last hour of a short history.
     ///
     /// # Errors
     ///
@@ -60,11 +69,14 @@ impl<'p> Period<'p> {
         view: &'p View,
         query: &'p Query,
         history_start: Wall,
-        has_recent_problem: bool,
+        problem_start: Option<Wall>,
     ) -> Result<Period<'p>> {
         let now = view.now;
-        let is_new = now.since(history_start) < 4 * HOUR || has_recent_problem;
-        let default = if is_new { ChartRange::Hour } else { ChartRange::Day };
+        let default = match problem_start {
+            Some(start) => ChartRange::longer_than(now.since(start)),
+            None if now.since(history_start) < 4 * HOUR => ChartRange::Hour,
+            None => ChartRange::Day,
+        };
         let bounds = [query.since.as_deref(), query.until.as_deref()];
         let range = (bounds == [None; 2]).then(|| query.range.unwrap_or(default));
         let mut span = match range {
@@ -114,7 +126,8 @@ impl<'p> Period<'p> {
         let shown = if self.query.lists_all { entries.len() } else { entries.len().min(max) };
         let mut links = Vec::new();
         let link = |period: String, text: String| {
-            html!("<a href=\"{}&amp;all=true#{}\">{}</a>", self.href(&period), what, text)
+            let href = with_agent(&format!("{period}&all=true"), self.query.agent.as_deref(), what);
+            html!("<a href=\"{}\">{}</a>", href, text)
         };
         if shown < entries.len() {
             links.push(link(self.parameters(), format!("and {} more", entries.len() - shown)));
@@ -138,26 +151,28 @@ impl<'p> Period<'p> {
 
     /// Returns the address of this period's chart for one agent, or for all.
     pub fn href_for_agent(&self, agent: Option<&str>) -> String {
-        with_agent(&self.parameters(), agent)
+        with_agent(&self.parameters(), agent, CHART)
     }
 
     /// Adds a chart to the page, with its title and the links to other periods.
     pub fn add_chart(&self, page: &mut Page, chart: &Chart, note: Html) {
+        let zoom_links = self.zoom_links();
+        let hint = if zoom_links.is_empty() { "" } else { "Click the chart to zoom in" };
         let caption = html!(
             "<h2>Latency and packet loss</h2><nav aria-label=\"Range\">{}</nav><p>{}</p>",
             self.range_links(),
-            Html::join([self.neighbour_links(), note], " · ")
+            Html::join([self.neighbour_links(), note, Html::text(hint)], " · ")
         );
         let Grid { from, bucket_ms, .. } = self.grid;
         let overlay = html!(
             "<div class=\"zoom\" data-from=\"{}\" data-step=\"{}\">{}</div>",
             from.0,
             bucket_ms,
-            self.zoom_links()
+            zoom_links
         );
         let content = chart.render(&self.view.zone, overlay);
         page.add_live_element(
-            "chart",
+            CHART,
             "card",
             "figure",
             &[("figcaption", caption), ("div", content)],
@@ -265,13 +280,14 @@ impl<'p> Period<'p> {
     }
 
     fn href(&self, parameters: &str) -> String {
-        with_agent(parameters, self.query.agent.as_deref())
+        with_agent(parameters, self.query.agent.as_deref(), CHART)
     }
 }
 
-fn with_agent(parameters: &str, agent: Option<&str>) -> String {
+/// Returns the address of the element with this `id` on the page that has these parameters.
+fn with_agent(parameters: &str, agent: Option<&str>, id: &str) -> String {
     let agent = agent.map_or_default(|agent| format!("&agent={}", percent_encode(agent)));
-    format!("?{}", format!("{parameters}{agent}").trim_prefix("&"))
+    format!("?{}#{id}", format!("{parameters}{agent}").trim_prefix("&"))
 }
 
 /// Returns the length of the shortest buckets that the audience can get for `span`.

@@ -95,7 +95,8 @@ pub fn describe_certificates(view: &View) -> Html {
 /// Formats a line such as `nas at Home · down for 4 min · no answer`.
 fn problem_line(view: &View, status: &TargetStatus<'_>, in_headline: Option<&Name>) -> Html {
     // An unstable target that responds has been up for that time, rather than unstable.
-    let since = status.since.filter(|_| !status.is_unstable() || status.why.is_some());
+    let since =
+        status.since.filter(|_| !status.is_unstable() || status.is_lossy || status.why.is_some());
     let duration = since.map(|since| format!("for {}", format_elapsed(view.now.since(since))));
     let mut notes = own_notes(view, status);
     // The error of a timeout only adds how long the probe waited.

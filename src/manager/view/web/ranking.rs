@@ -6,11 +6,14 @@ use std::collections::HashMap;
 use super::{ListedTarget, View};
 use crate::base::keyword::words;
 use crate::manager::board::TargetStatus;
+use crate::manager::evaluate::packet_loss::is_notable;
 use crate::model::Name;
 use crate::sys::threads::lock;
 
 /// The number of targets whose rows are copied while the board is locked.
 const BATCH: usize = 100;
+/// This exceeds any share in hundredths of a percent.
+const NOTABLE_BONUS: u64 = 10_001;
 
 words! {
     pub enum Ranking {
@@ -43,7 +46,13 @@ impl Ranking {
                     Ranking::Uptime => missing_uptime(view, target),
                     // While a target doesn't respond, its recent figures are from before the outage.
                     _ if !target.overall.state.responds() => None,
-                    Ranking::Loss => target.overall.own_loss.hundredths(),
+                    // One packet of few may be a higher share than many, but is less evidence.
+                    Ranking::Loss => {
+                        let loss = target.overall.own_loss;
+                        loss.hundredths().map(|share| {
+                            if is_notable(loss) { NOTABLE_BONUS + share } else { share }
+                        })
+                    }
                     Ranking::Latency => {
                         TargetStatus::from_rows(&rows[index]).and_then(|it| it.latest.p50_us)
                     }

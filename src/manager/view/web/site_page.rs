@@ -61,11 +61,11 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let tiles = statistics(view, agent, age).map(|tile| ("li", tile));
     page.add_live_element("tiles", "card tiles", "ul", &tiles);
 
-    let has_new_incident = incidents
+    let new_incident = incidents
         .iter()
-        .any(|incident| incident.until.is_none() && view.now.since(incident.from) < HOUR);
+        .find(|incident| incident.until.is_none() && view.now.since(incident.from) < HOUR);
     let start = view.site_start(known.since.unwrap_or(since));
-    let period = Period::new(view, query, start, has_new_incident)?;
+    let period = Period::new(view, query, start, new_incident.map(|incident| incident.from))?;
     let (data, known_from) = view.site_chart(agent, period.grid)?;
     let mut bands = known.bands();
     if let Some(earlier) = &data.earlier {
@@ -83,7 +83,14 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let listed = period.listed();
     incidents
         .retain(|it| it.from < listed.until && it.until.is_none_or(|until| until > listed.from));
-    let list = incident_list(view, &period, &site, &incidents);
+    let mut list = incident_list(view, &period, &site, &incidents);
+    if data.omits_lost_targets {
+        let time = view.format_time(known_from);
+        list += html!(
+            "<p>Only a report lists the targets that the site could not reach before {}.</p>",
+            time
+        );
+    }
     page.add_live_element(
         "incidents",
         "section",

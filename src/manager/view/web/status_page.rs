@@ -6,8 +6,8 @@ use std::mem;
 use std::time::Duration;
 
 use super::components::{
-    TEXT_LEN_MAX, Table, UptimeSummary, describe_excuse, format_elapsed, list_or_message, optional,
-    shows_address_below, table_head, target_link,
+    TEXT_LEN_MAX, Table, UptimeSummary, describe_excuse, describe_loss_start, format_elapsed,
+    list_or_message, optional, shows_address_below, table_head, target_link,
 };
 use super::page::Page;
 use super::query::Query;
@@ -18,7 +18,7 @@ use super::{ListedTarget, View, events, silence, sites};
 use crate::base::hint;
 use crate::base::html::{Html, element, html};
 use crate::base::sort::CompactSort;
-use crate::base::text::{capitalise, format_list, truncate};
+use crate::base::text::{Join, capitalise, format_list, truncate};
 use crate::base::units::pluralize;
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{OverallStatus, RowStatus, TargetStatus};
@@ -77,7 +77,10 @@ impl<'v> Placement<'v> {
 /// Renders the status page.
 pub fn render(view: &View, query: &Query) -> Page {
     let total = view.total_uptime();
-    let table = Table::new(view, query.by, &total);
+    let table = Table {
+        dates_loss: query.sort == Some(Ranking::Loss),
+        ..Table::new(view, query.by, &total)
+    };
     let mut page = Page::default();
 
     verdict::add(&mut page, &table, query, &total);
@@ -159,7 +162,7 @@ fn add_targets(page: &mut Page, table: &Table<'_>, query: &Query) {
     let sections = sections(view);
     let mut matching = sections.concat();
     matching.retain(|target| query.matches(view, target));
-    add_filter_bar(page, query, table, matching.len());
+    add_filter_bar(page, query, table, &matching);
 
     let mut page_size = ROWS_MAX;
     page.html += html!("<div class=\"card\">");
@@ -210,7 +213,7 @@ fn target_rows<'v>(
 }
 
 /// Adds the search form, the column headings and a description of any active filter.
-fn add_filter_bar(page: &mut Page, query: &Query, table: &Table<'_>, match_count: usize) {
+fn add_filter_bar(page: &mut Page, query: &Query, table: &Table<'_>, matching: &[&ListedTarget]) {
     let form = html!(
         "<form role=\"search\"><input type=\"search\" name=\"q\" value=\"{}\" maxlength=\"100\" aria-label=\"Filter targets\" placeholder=\"Filter by name, address or tag\"></form>",
         query.search
@@ -219,7 +222,7 @@ fn add_filter_bar(page: &mut Page, query: &Query, table: &Table<'_>, match_count
         query.link(html!("{}{}s", optional(format!("{} ", unit.size().1)), unit), |it| it.by = unit)
     });
 
-    let description = describe_filter(query, match_count, table.view.targets.len());
+    let description = describe_filter(query, matching, table.view.targets.len());
     page.html += html!(
         "<div class=\"list-controls\"><p id=\"filter-status\" aria-live=\"polite\">{}</p>{}</div>",
         description,
@@ -239,7 +242,7 @@ fn sort_links(view: &View, query: &Query) -> Html {
 }
 
 /// Describes the active filter and how many targets match it. Empty if there is no filter.
-fn describe_filter(query: &Query, match_count: usize, total: usize) -> Html {
+fn describe_filter(query: &Query, matching: &[&ListedTarget], total: usize) -> Html {
     if !query.has_filter() {
         return Html::default();
     }
@@ -247,10 +250,20 @@ fn describe_filter(query: &Query, match_count: usize, total: usize) -> Html {
     if !query.search.is_empty() {
         criteria.push(format!("“{}”", query.search));
     }
-    criteria.extend(query.state.map(|state| state.word().to_string()));
+    criteria.extend(query.state.map(|class| describe_class(class, matching)));
     let criteria = criteria.join(", ");
-    let count_text = if match_count == 0 { "none".to_string() } else { match_count.to_string() };
+    let count_text =
+        if matching.is_empty() { "none".to_string() } else { matching.len().to_string() };
     html!("Only {}: {} of {} targets · <a href=\"./\">Show all</a>", criteria, count_text, total)
+}
+
+/// Names a `class` after the states of the `targets` in it, as in `lossy or unstable`.
+fn describe_class(class: StateClass, targets: &[&ListedTarget]) -> String {
+    if targets.is_empty() || class == StateClass::Muted {
+        return class.word().to_string();
+    }
+    let tally = Tally::of(targets.iter().map(|target| target.overall));
+    tally.counts().map(|(status, _)| status.complement()).join(" or ")
 }
 
 /// Adds the targets to the page, group by group. The first page has a heading for every group, even
@@ -359,7 +372,13 @@ fn add_table<'r>(
         let address = table.view.address(target).filter(|_| !shows_address_below(status));
         let heading =
             target_link(table.view, name, "") + element("small", address.unwrap_or_default());
-        let notes = [table.detail_line(status), silence::row_action(table.view, status)];
+        let loss_start = if table.dates_loss {
+            describe_loss_start(table.view, target)
+        } else {
+            Html::default()
+        };
+        let notes =
+            [table.detail_line(status, loss_start), silence::row_action(table.view, status)];
         let cells = [heading, Html::join(notes, " ")];
         table.add_row(page, &format!("t-{name}"), cells, status, None);
     }

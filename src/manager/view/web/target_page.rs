@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use super::components::{
-    TEXT_LEN_MAX, Table, UptimeSummary, describe_cause, describe_excuse, format_elapsed,
-    format_elapsed_coarse, format_uptime, latency_tile, link, list_item, notes_html, optional,
-    seen_by, table_head, tile, uptime_tiles,
+    TEXT_LEN_MAX, Table, UptimeSummary, describe_cause, describe_excuse, describe_loss_start,
+    format_elapsed, format_elapsed_coarse, format_uptime, latency_tile, link, list_item,
+    notes_html, optional, seen_by, table_head, tile, uptime_tiles,
 };
 use super::page::Page;
 use super::period::Period;
@@ -21,6 +21,7 @@ use crate::manager::evaluate::certificate::describe;
 use crate::manager::history::chart_data::TargetChart;
 use crate::manager::history::window::Outage;
 use crate::manager::view::chart::Chart;
+use crate::manager::view::chart_axes::format_ms;
 use crate::manager::view::locations::{StateClass, class, describe_missing_agents};
 use crate::model::maintenance::{Pattern, Span};
 use crate::model::stats::charts::{Probes, Series};
@@ -43,9 +44,11 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let uptime = UptimeSummary::new(view, status.name, None);
     let age = view.now.since(uptime.since.unwrap_or(view.now));
     let first_result = view.first_result(target);
-    let is_recent = status.since.is_some_and(|since| view.now.since(since) < HOUR);
-    let has_recent_problem = needs_attention(&status) && is_recent;
-    let period = Period::new(view, query, first_result.unwrap_or(view.now), has_recent_problem)?;
+    let recent_problem =
+        status.since.filter(|since| needs_attention(&status) && view.now.since(*since) < HOUR);
+    let start = first_result.unwrap_or(view.now);
+    let period =
+        Period::new(view, query, start, recent_problem.into_iter().chain(target.loss_since).min())?;
     let mut data = view.target_chart(target, period.grid)?;
     let listed = period.listed();
     if listed.from < period.grid.from && query.range.is_none() {
@@ -145,21 +148,26 @@ fn add_chart(
 /// Adds the banner with the target's state, how long it has lasted, and the target's group and
 /// tags.
 fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: &ListedTarget) {
-    let state = predicate(status.status().complement(), 1);
-    let heading = html!("{} {}", view.title_of(status.name), state);
+    let mut heading =
+        html!("{} {}", view.title_of(status.name), predicate(status.status().complement(), 1));
+    let mut colour = class(status);
+    let has_lost_packets = colour == StateClass::Up && status.notable_loss().is_some();
+    if has_lost_packets {
+        heading += html!(", but has lost packets");
+        colour = StateClass::Slow;
+    }
 
     let mut labels = Vec::from_iter(view.address(target));
     labels.extend(view.group(target).and_then(|_| view.section_title(&target.section)));
     labels.extend(view.tags(target).iter().map(Name::to_string));
 
     let mut parts = Vec::new();
-    // Wrong answers don't interrupt the time for which a target has been up.
-    if let Some(since) =
-        status.since.filter(|_| !(status.has_wrong_answers && status.state.responds()))
-    {
+    // Neither loss nor wrong answers interrupt the time for which a target has been up.
+    let has_other_start = has_lost_packets || (status.has_wrong_answers && status.state.responds());
+    if let Some(since) = status.since.filter(|_| !has_other_start) {
         parts.push(html!("For {}", format_elapsed_coarse(view.now.since(since))));
     }
-    let mut notes = vec![notes_html(view, status)];
+    let mut notes = vec![notes_html(view, status), describe_loss_start(view, target)];
     if view.operator.is_some() {
         notes.extend(describe_missing_agents(status, &view.agents).map(Html::text));
     }
@@ -174,13 +182,12 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
     let separator = if status.state == State::Up { " · " } else { ": " };
     let explanation = element("p", Html::join(parts, separator));
 
-    page.add_verdict(class(status), heading, ("p", Html::text(labels.join(" · "))), explanation);
+    page.add_verdict(colour, heading, ("p", Html::text(labels.join(" · "))), explanation);
 }
 
-/// Formats five tiles: the uptime over the last day, week and month, and the recent p50 and p95
-/// latencies.
+/// Formats five tiles: the uptime over the last day, week and month, and the recent latency and loss.
 ///
-/// A heartbeat has its last and next run instead of latencies.
+/// A heartbeat has its last and next run instead of those two.
 fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5] {
     let [day, week, month] =
         uptime_tiles("Uptime", age, |title, days| uptime_tile(view, status.name, title, days, age));
@@ -193,21 +200,29 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5
         let [last, next] = run_tiles(view, status);
         return [day, week, month, last, next];
     }
-    let mut loss = match status.loss.short_percent() {
-        Some(share) if status.loss.0 > 0 => format!("{share} packet loss"),
-        _ => String::new(),
-    };
-    if !loss.is_empty()
+    let checks = pluralize(status.rows.iter().map(|row| row.recent.len()).sum(), "check");
+    let note = format!("p95 {} ms, last {checks}", format_ms(status.latest.p95_us));
+    [
+        day,
+        week,
+        month,
+        latency_tile("Recent p50", status.latest.p50_us, &note),
+        loss_tile(view, status),
+    ]
+}
+
+/// Formats the highest recent loss that any agent sees.
+fn loss_tile(view: &View, status: &TargetStatus<'_>) -> Html {
+    let Some(share) = status.loss.short_percent() else { return Html::default() };
+    let mut note = format!("{} of {}", status.loss.0, pluralize(status.loss.1 as usize, "packet"));
+    if status.loss.0 > 0
         && !view.agents.is_empty()
         && status.rows.len() > 1
         && let Some(row) = status.rows.iter().find(|row| row.loss == status.loss)
     {
-        loss += &format!(" from {}", view.site_title(row.agent.as_str()));
+        note += &format!(" from {}", view.site_title(row.agent.as_str()));
     }
-    let checks = pluralize(status.rows.iter().map(|row| row.recent.len()).sum(), "check");
-    let p50 = latency_tile("Recent p50", status.latest.p50_us, &format!("last {checks}"));
-    let p95 = latency_tile("Recent p95", status.latest.p95_us, &loss);
-    [day, week, month, p50, p95]
+    tile("Recent loss", Html::text(share), &note)
 }
 
 /// Formats the tiles of a heartbeat's last and next run. Each is empty if its time is unknown.
@@ -278,8 +293,7 @@ fn add_agent_table(
         }
         let mut heading = html!("From {}", view.site_title(row.agent.as_str()));
         if status.rows.len() > 1 {
-            heading =
-                link("", &(period.href_for_agent(Some(row.agent.as_str())) + "#chart"), heading);
+            heading = link("", &period.href_for_agent(Some(row.agent.as_str())), heading);
         }
         let cells = [heading, detail];
         table.add_row(page, &format!("location-{index}"), cells, &agent_status, Some(&row.agent));

@@ -8,6 +8,8 @@ use super::components::UptimeSummary;
 use super::ranking::{Ranking, Scores};
 use crate::base::html::Html;
 use crate::manager::history::trends::Cached;
+use crate::manager::history::window::OngoingLoss;
+use crate::model::Name;
 use crate::model::stats::charts::Series;
 
 /// The uptimes and the strip in the heading of each section, by its ID.
@@ -18,5 +20,7 @@ pub struct Totals {
     pub uptime: Mutex<Cached<UptimeSummary>>,
     /// One entry for each series of bars.
     pub sections: [Mutex<Cached<SectionCells>>; Series::ALL.len()],
+    /// The loss of the targets that have any, by their names in the fleet file.
+    pub losses: Mutex<Cached<HashMap<Name, OngoingLoss>>>,
     pub scores: [Mutex<Cached<Scores>>; Ranking::ALL.len()],
 }

@@ -5,6 +5,7 @@
 //! withholds. Only the operator sees addresses, agents, sites, error messages and certificates,
 //! except that a group's page and report include the lines of its own sites, and causes in plain words.
 
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
 use super::components::{UptimeSummary, time_element};
@@ -19,13 +20,14 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
 use crate::fleet::{Fleet, FleetTarget, Selection};
 use crate::manager::board::{AgentStatus, Devices, OverallStatus, RowStatus, State, TargetStatus};
+use crate::manager::evaluate::packet_loss::WINDOW_LEN;
 use crate::manager::history::chart_data::{ChartReader, ChartRequest, SiteChart, TargetChart};
 use crate::manager::history::report::{Format, Report, ReportRequest, Subject, in_plain_words};
 use crate::manager::history::runs::{TOLERANCE, latest_runs};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::trends::{Bar, Trends, last_days};
 use crate::manager::history::uptime::{DownSpan, Uptime};
-use crate::manager::history::window::Outage;
+use crate::manager::history::window::{OngoingLoss, Outage};
 use crate::manager::runtime::Core;
 use crate::manager::silences::{Cause, MutePeriod};
 use crate::manager::view::locations::{StateClass, class, latest_latency, site_title};
@@ -68,6 +70,7 @@ pub struct View {
     trends: Arc<Trends>,
     charts: Arc<ChartReader>,
     reading: Arc<Mutex<()>>,
+    losses: Arc<HashMap<Name, OngoingLoss>>,
     pub pages: PageCache,
 }
 
@@ -87,6 +90,8 @@ pub struct ListedTarget {
     position: usize,
     pub section: Section,
     pub overall: OverallStatus,
+    /// When the target's loss began, if it is lossy or has notable loss.
+    pub loss_since: Option<Wall>,
 }
 
 /// The heading under which a target stands on the status page, in the order of the page.
@@ -173,7 +178,7 @@ impl View {
             }
             let site = operator.as_ref().and_then(|it| it.devices.site_of(&config.name));
             let section = section_of(config, site, &names.fleet);
-            targets.push(ListedTarget { position, section, overall });
+            targets.push(ListedTarget { position, section, overall, loss_since: None });
         }
         let mut changes = Vec::new();
         for event in events {
@@ -186,7 +191,7 @@ impl View {
         }
 
         web.trends.refresh(core, now);
-        View {
+        let mut view = View {
             created,
             grant: grant.clone(),
             has_login: web.access.has_login(),
@@ -208,8 +213,53 @@ impl View {
             trends: Arc::clone(&web.trends),
             charts: Arc::clone(&web.charts),
             reading: Arc::clone(&web.reading),
+            losses: Arc::default(),
             pages: PageCache::default(),
+        };
+        view.add_losses();
+        view
+    }
+
+    /// Adds what the history knows of the targets' loss. After a restart, the board has only an hour of results.
+    fn add_losses(&mut self) {
+        let losses = lock(&self.totals().losses).get(|| self.find_losses());
+        for target in self.targets.iter_mut().filter(|it| it.overall.state.responds()) {
+            let name = &self.names.fleet.targets[target.position].name;
+            let overall = &mut target.overall;
+            let loss = losses.get(name);
+            let visible =
+                |at| if self.operator.is_some() { at } else { self.names.visible_from(name, at) };
+            if overall.is_lossy {
+                // The board's time is exact, if it has seen the start.
+                let earlier = loss.filter(|loss| Some(loss.began.until) <= overall.since);
+                overall.since = earlier.map(|loss| visible(loss.began.from)).or(overall.since);
+                target.loss_since = overall.since;
+            } else if let Some(loss) = loss {
+                if overall.notable_loss().is_none()
+                    && overall.own_loss.1 < loss.recent.1.min(WINDOW_LEN.into())
+                {
+                    overall.own_loss = loss.recent;
+                }
+                target.loss_since = overall.notable_loss().map(|_| visible(loss.began.from));
+            }
         }
+        self.losses = losses;
+    }
+
+    fn find_losses(&self) -> HashMap<Name, OngoingLoss> {
+        let uptime = self.now.since(self.manager_started);
+        let mut losses = HashMap::new();
+        for target in &self.targets {
+            let config = self.config(target);
+            let may_lack_results = target.overall.own_loss.1 < WINDOW_LEN.into()
+                && uptime < self.names.fleet.rules_of(config).interval * WINDOW_LEN;
+            if may_lack_results || target.overall.notable_loss().is_some() {
+                let loss =
+                    self.trends.lock_data().past.ongoing_loss(&config.name, self.now, &self.part);
+                losses.extend(loss.map(|loss| (config.name.clone(), loss)));
+            }
+        }
+        losses
     }
 
     /// Formats a time in the page's zone, as [`time_element`] does.
@@ -357,6 +407,16 @@ impl View {
         let mut rows_by_target = Vec::new();
         for target in targets {
             let mut rows = board.rows_of(&self.config(target).name, target.overall, self.now);
+            // The agent whose figure or start the history has replaced gets the same.
+            if let Some(loss) = self.losses.get(&self.config(target).name)
+                && let Some(row) = rows.iter_mut().find(|row| row.agent == loss.agent)
+            {
+                if row.is_lossy && target.overall.is_lossy {
+                    row.since = target.overall.since;
+                } else if target.overall.own_loss == loss.recent {
+                    row.loss = loss.recent;
+                }
+            }
             if self.operator.is_none() {
                 let name = self.display_name(target);
                 for row in &mut rows {

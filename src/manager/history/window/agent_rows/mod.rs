@@ -30,12 +30,14 @@ use crate::model::heartbeat::JobRun;
 use crate::model::line::{LineAddresses, LineEvidence};
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, ClockDetail, Record, SeqSpan};
-use crate::model::stats::{ResultAccumulator, Spans};
-use crate::model::{ByName, Certificate, Epoch, Failure, Name, Versioned, Wall};
+use crate::model::stats::{Ratio, ResultAccumulator, Spans};
+use crate::model::{ByName, Certificate, Epoch, Failure, Measurement, Name, Versioned, Wall};
 
 /// Sets the limit on stored outage causes: an agent-target pair may keep one cause for every this
 /// many state changes that it may keep.
 const CHANGES_PER_CAUSE: usize = 20;
+/// The most failed probes in a row whose times are kept. A longer run is rarely loss.
+const UNANSWERED_MAX: usize = 16;
 
 /// One agent's view of one target, accumulated from the agent's history. `C` collects the probe
 /// statistics.
@@ -70,6 +72,8 @@ pub struct HistoricalRow<C> {
     bucket_ms: Option<u64>,
     /// The number of counted failures in a row that are too few for an outage so far.
     undecided_failures: u64,
+    /// The counted probes since the last reply, with their numbers of requests.
+    unanswered: Vec<(Wall, u32)>,
     archived: Option<Box<ArchivedTimeline>>,
     /// Present while a day is being archived.
     recorder: Option<Box<RowRecorder>>,
@@ -256,6 +260,7 @@ fn row_updater<'w, C: ResultAccumulator>(
                     counts.add(at, now, answered_us, is_estimate);
                     counts.add_loss(at, now, loss);
                 } else if !is_excluded {
+                    let loss = row.backdate_loss(packets, loss, group, at, now);
                     let counts = row.counts_mut(group);
                     counts.add(at, now, answered_us, is_estimate);
                     counts.add_loss(at, now, loss);
@@ -291,6 +296,9 @@ fn row_updater<'w, C: ResultAccumulator>(
             count(row, at, answered_us, packets);
         }
         row.classify_failures(record, target, at);
+        if matches!(record, RowRecord::Result { answered_us: Some(_), .. }) {
+            row.unanswered = Vec::new();
+        }
 
         let Some(sample) = sample else { return };
         let blames_network = sample.network == Some(false) || sample.is_unresponsive();
@@ -385,6 +393,32 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
             let record = RowRecord::Result { answered_us: Some(us), packets: None };
             self.track_claims(at, record, catalogue.predates(at));
         }
+    }
+
+    /// Only a reply shows that the requests of failed probes were lost. This counts that part of the `loss` of a
+    /// probe at their own times, and returns the rest.
+    fn backdate_loss(
+        &mut self,
+        packets: Option<Packets>,
+        mut loss: Ratio,
+        group: Option<&Name>,
+        at: Wall,
+        now: Wall,
+    ) -> Ratio {
+        match packets.map(|packets| packets.measured) {
+            Some(Measurement::Unanswered(tries)) if self.unanswered.len() < UNANSWERED_MAX => {
+                self.unanswered.push((at, tries));
+            }
+            Some(Measurement::Answered(_)) => {
+                for (failed_at, tries) in std::mem::take(&mut self.unanswered) {
+                    let count = loss.0.min(tries.into());
+                    loss = Ratio(loss.0 - count, loss.1 - count);
+                    self.counts_mut(group).add_loss(failed_at, now, Ratio(count, count));
+                }
+            }
+            _ => {}
+        }
+        loss
     }
 
     /// Attributes the latest failures to an outage once they have led to one.

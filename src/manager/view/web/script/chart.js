@@ -2,7 +2,8 @@
 
 /** Describes a bucket's reading: its median, fastest and slowest latency, and its loss if it has any. */
 function describeReading(reading) {
-	if (!reading) return "no latency";
+	if (!reading) return "no probe";
+	if (reading === "-") return "no answer";
 	const [median, fastest, slowest, loss = "no"] = reading.split(" ");
 	return `median ${median} ms (${fastest} to ${slowest}) · ${loss} loss`;
 }

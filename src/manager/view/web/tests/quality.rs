@@ -3,13 +3,14 @@
 use super::super::simulated::{ask, ask_with_token};
 use super::golden::{GROUP_TOKEN, after_an_hour};
 use super::*;
+use crate::base::time_zone::Zone;
 use crate::base::units::format_utc;
 use crate::manager::store::replay::tests::made::{
     ONE_SEGMENT, called, epoch, goes_on, name, note, start,
 };
 use crate::model::line::{LineEvidence, LineQuality};
 use crate::model::record::ClockDetail;
-use crate::model::{Id, PathState};
+use crate::model::{Failure, FailureKind, Id, PathState};
 
 const MINUTE: u64 = 60 * S;
 const HOUR: u64 = 60 * MINUTE;
@@ -60,10 +61,11 @@ fn after_a_lossy_hour(data: &Path, keys: &str, interval_s: u64, line_lost: u64) 
     serve(data, &fleet)
 }
 
-/// Returns the address of the link whose opening tag or text has `mark`.
+/// Returns the address of the link whose opening tag or text has `mark`, without its fragment.
 fn link(page: &str, mark: &str) -> Option<String> {
     let mut links = page.split("<a ").skip(1).filter_map(|rest| rest.split("</a>").next());
-    Some(part(links.find(|link| link.contains(mark))?, "href=\"", "\"").replace("&amp;", "&"))
+    let href = part(links.find(|link| link.contains(mark))?, "href=\"", "\"");
+    Some(href.split('#').next()?.replace("&amp;", "&"))
 }
 
 #[test]
@@ -82,6 +84,65 @@ fn a_bar_is_amber_for_loss_that_enough_agents_see_and_that_is_not_the_lines() {
         let page = ask(&after_a_lossy_hour(dir.path(), keys, interval_s, line_lost), "/");
         let row = part(&page, "id=\"t-vpn\"", "</tr>");
         assert_eq!(row.contains("bar-partial"), is_amber, "{keys} {interval_s} {line_lost}: {row}");
+    }
+}
+
+/// Returns a server that has restarted after six hours in which `pi` pinged `cam` every two minutes. `lost`
+/// returns the number of requests that were lost this many minutes ago. A probe that loses two fails.
+fn after_six_hours(data: &Path, lost: impl Fn(u64) -> u32) -> Arc<Web> {
+    time::set_wall_at_zero(NOW.0 as i64);
+    called(data, Id(7), "pi");
+    // The board replays whole segments.
+    let mut run = epoch(data, Id(7), 1, Epoch(7), 500);
+    for minutes in (0..=360).rev().step_by(2) {
+        let at = ago(minutes * MINUTE);
+        let mut body = ping("cam", at, 12_000, lost(minutes) > 0);
+        if let (Body::Result(sample), 2) = (&mut body, lost(minutes)) {
+            sample.phases.first_byte = None;
+            sample.failure = Some(Failure { why: FailureKind::Timeout, text: "no answer".into() });
+        }
+        run.put(at, body);
+    }
+    serve(
+        data,
+        r#"{"agents":[{"name":"pi","dials_in":true}],
+        "targets":[{"name":"cam","address":"ping://10.0.0.9","interval":"2m"}]}"#,
+    )
+}
+
+#[test]
+fn the_pages_say_since_when_a_target_has_lost_packets_although_the_board_has_only_an_hour() {
+    for (step, is_lossy) in [(4, true), (36, false)] {
+        let _time = time::start(1);
+        let dir = tempfile::tempdir().unwrap();
+        let web =
+            after_six_hours(dir.path(), |minutes| u32::from(minutes <= 180 && minutes % step == 0));
+        let quarter = Wall(ago(180 * MINUTE).0 / (15 * MINUTE) * (15 * MINUTE));
+        let start = format!("since about {}", Zone::default().local(quarter).minute());
+
+        let list = ask(&web, "/?sort=loss");
+        let row = part(&list, "id=\"t-cam\"", "</tr>");
+        assert!(words(row).contains(&start) && row.contains("bar-partial"), "{start}: {row}");
+        assert_eq!(words(row).contains("Lossy 3 h"), is_lossy, "{row}");
+        assert_eq!(ask(&web, "/?state=slow").contains("Only lossy: 1 of"), is_lossy);
+        let page = ask(&web, "/target/cam");
+        assert!(page.contains("class=\"verdict slow\"") && words(&page).contains(&start), "{page}");
+        assert!(page.contains("#chart\" aria-current=\"page\">24h"), "{page}");
+    }
+}
+
+#[test]
+fn the_requests_of_a_failed_probe_are_charted_at_its_own_time() {
+    let _time = time::start(1);
+    let dir = tempfile::tempdir().unwrap();
+    let web = after_six_hours(dir.path(), |minutes| if minutes % 180 == 30 { 2 } else { 0 });
+    for [since, until] in
+        [[50, 10], [230, 190]].map(|ends| ends.map(|it| format_utc(ago(it * MINUTE))))
+    {
+        let page = ask(&web, &format!("/target/cam?since={since}&until={until}"));
+        let readings = part(&page, "data-readings=\"", "\"");
+        assert!(readings.contains('-') && !readings.contains('%'), "{readings}");
+        assert!(page.contains("at worst 100%") && !page.contains("failed probes"), "{page}");
     }
 }
 
@@ -215,7 +276,7 @@ fn the_worst_targets_are_listed_across_groups() {
     let _time = time::start(1);
     let dir = tempfile::tempdir().unwrap();
     let web = large_fleet(dir.path(), |target, at, round| match target {
-        "vienna-60" => ping(target, at, 1_000, round % 10 == 0),
+        "vienna-60" => ping(target, at, 1_000, round % 5 == 0),
         "berlin-9" => ping(target, at, 50_000, round == 0),
         "lisbon-33" => ping(target, at, 90_000, false),
         _ => ping(target, at, 1_000, false),
@@ -228,7 +289,8 @@ fn the_worst_targets_are_listed_across_groups() {
     }
     let page = ask(&web, "/?q=vienna+-60");
     assert_eq!(ids(&page, "<tr id=\"t-"), ["vienna-60"]);
-    assert!(page.contains("<td class=\"recent-loss\">9.1%</td>"), "{page}");
+    assert!(page.contains("<td class=\"recent-loss\">17%</td>"), "{page}");
+    assert!(ask(&web, "/?q=berlin-9").contains("<td class=\"recent-loss\"></td>"));
 }
 
 #[test]
@@ -246,7 +308,7 @@ fn the_first_page_has_every_group_and_its_banner_sums_up_those_that_fail() {
     assert!(banner.contains(summary) && !banner.contains("vienna-"), "{banner}");
 
     let rest = link(&page, "70 targets from page 2").unwrap();
-    let page = ask(&web, &format!("/{}", rest.trim_suffix("#g-berlin")));
+    let page = ask(&web, &format!("/{rest}"));
     assert_eq!(ids(&page, "<tr id=\"t-berlin-").len(), 70);
     assert!(!page.contains("<details>"), "{page}");
 }
