@@ -28,6 +28,8 @@ pub struct OngoingLoss {
     pub recent: Ratio,
     /// The bar in which the loss began.
     pub began: Span,
+    /// The loss from then on.
+    pub total: Ratio,
 }
 
 impl HistoryWindow<Charts> {
@@ -61,8 +63,9 @@ impl HistoryWindow<Charts> {
         let recent = agreed_loss(rules.down_when, votes.iter().map(|(_, loss)| *loss));
         let (agent, _) =
             votes.into_iter().find(|(_, loss)| *loss == recent && is_notable(recent))?;
-        let began = likeliest_start(&mut self.losses(target, agent, now, selection), recent)?;
-        Some(OngoingLoss { agent: agent.clone(), recent, began })
+        let (began, total) =
+            likeliest_start(&mut self.losses(target, agent, now, selection), recent)?;
+        Some(OngoingLoss { agent: agent.clone(), recent, began, total })
     }
 
     /// Iterates over the bars in which `agent` has sent packets, newest first, each as short as is known.
@@ -99,17 +102,22 @@ impl HistoryWindow<Charts> {
     }
 }
 
-/// Returns the one of `bars`, which come newest first, in which the `recent` loss has probably begun.
-fn likeliest_start(bars: &mut dyn Iterator<Item = (Span, Ratio)>, recent: Ratio) -> Option<Span> {
+/// Returns the one of `bars`, which come newest first, in which the `recent` loss has probably begun, and the
+/// loss from then on.
+fn likeliest_start(
+    bars: &mut dyn Iterator<Item = (Span, Ratio)>,
+    recent: Ratio,
+) -> Option<(Span, Ratio)> {
     let threshold = recent.fraction() / THRESHOLD_DIVISOR;
-    let mut excess = 0.0;
+    let mut total = Ratio::default();
     let mut highest = 0.0;
     let mut start = None;
-    for (span, Ratio(lost, sent)) in bars {
-        excess += lost as f64 - sent as f64 * threshold;
+    for (span, loss) in bars {
+        total = [total, loss].into_iter().sum();
+        let excess = total.0 as f64 - total.1 as f64 * threshold;
         if excess > highest {
             highest = excess;
-            start = Some(span);
+            start = Some((span, total));
         }
     }
     start
@@ -131,7 +139,8 @@ mod tests {
                 (0..).zip(lost).map(|(at, lost)| (Span::starting_at(Wall(at)), Ratio(*lost, 32)));
             let recent = Ratio(lost[4..].iter().sum(), 128);
             let start = likeliest_start(&mut Vec::from_iter(bars).into_iter().rev(), recent);
-            assert_eq!(start.unwrap().from, Wall(expected), "{lost:?}");
+            let (began, total) = start.unwrap();
+            assert_eq!((began.from, total.1), (Wall(expected), (8 - expected) * 32), "{lost:?}");
         }
     }
 }

@@ -15,13 +15,14 @@ use crate::fleet::Fleet;
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{Devices, Snapshot, TargetStatus};
 use crate::manager::export::ExportRow;
+use crate::manager::view::locations::class;
 use crate::model::stats::Ratio;
 use crate::model::wording::{SILENCED, Status};
 
 /// Number of sites without a problem that keep their lines while targets lack space.
 const HEALTHY_SITES_MIN: usize = 4;
-/// Number of lines that the table leaves for the names of further targets that aren't up.
-const LIST_LINES_MIN: usize = 3;
+/// The most lines that the table leaves for the names of further targets that aren't up.
+const LIST_LINES_MAX: usize = 3;
 const FOOTER: &str = "To see everything, add --all. For a part, add a site's name or group:NAME.\n";
 
 /// The input of both forms. The snapshot must contain the per-agent status of every target.
@@ -63,19 +64,15 @@ impl<'a> BriefStatus<'a> {
         text.lines().map(|line| text::width(line).div_ceil(self.width.max(1)).max(1)).sum()
     }
 
-    /// Returns all targets: the problems with alerts, then those without, then the rest by their loss, and last
-    /// the devices that are off.
+    /// Returns all targets: the problems with alerts, then those without, then the rest, and last the
+    /// devices that are off. Among equals, the highest loss comes first.
     fn targets(&self) -> Vec<TargetStatus<'a>> {
         let mut targets = self.snapshot.targets_by_severity();
-        targets.compact_sort_by_key(|target| {
-            let loss = target.notable_loss().filter(|_| !is_unusual(target));
-            (
-                is_off(target),
-                target.concern(),
-                !is_unusual(target),
-                Reverse(loss.map(Ratio::hundredths)),
-            )
-        });
+        let rank = |it: &TargetStatus<'_>| (is_off(it), it.concern(), !is_unusual(it));
+        targets.compact_sort_by_key(rank);
+        for alike in targets.chunk_by_mut(|a, b| (rank(a), class(a)) == (rank(b), class(b))) {
+            alike.compact_sort_by_key(|it| Reverse(it.notable_loss().map(Ratio::hundredths)));
+        }
         targets
     }
 
@@ -113,7 +110,8 @@ impl<'a> BriefStatus<'a> {
             }
         }
         let tabled = largest(unusual.min(rows), &|count| {
-            let reserved = if count < unusual { LIST_LINES_MIN } else { 1 };
+            let names = list_names(&targets[count..], (unusual - count).min(names_max), self.width);
+            let reserved = names.lines().count().clamp(1, LIST_LINES_MAX);
             self.table(&targets[..count]).lines().count() + reserved <= rows
         });
         let listed = largest(names_max.min(targets.len()), &|count| fits(&render(tabled, count)));

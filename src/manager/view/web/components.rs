@@ -22,7 +22,7 @@ use crate::manager::view::locations::{
 };
 use crate::manager::wording::describe_observers;
 use crate::model::stats::charts::Series;
-use crate::model::stats::percent;
+use crate::model::stats::{Ratio, percent};
 use crate::model::wording::{RunResult, SILENCED, Status};
 use crate::model::{FailureDetail, Name, Wall};
 
@@ -129,7 +129,9 @@ pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> Html {
 /// Says since when a target has been losing packets, if it has. The notes of a lossy one name the loss.
 pub fn describe_loss_start(view: &View, target: &ListedTarget) -> Html {
     let Some(since) = target.loss_since else { return Html::default() };
-    let subject = if target.overall.is_lossy { "" } else { "packet loss " };
+    let share =
+        view.total_loss(target).and_then(Ratio::short_percent).filter(|_| !target.overall.is_lossy);
+    let subject = share.map_or_default(|share| format!("{share} packet loss "));
     html!("{}since about {}", subject, view.format_time(since))
 }
 

@@ -34,6 +34,7 @@ use crate::manager::view::locations::{StateClass, class, latest_latency, site_ti
 use crate::model::alert::Change;
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::{AGENT, GROUP, Pattern, Span};
+use crate::model::stats::Ratio;
 use crate::model::stats::buckets::Grid;
 use crate::model::stats::charts::{Probes, Series};
 use crate::model::wording::{Concern, Reason, RunResult, leading_site};
@@ -244,6 +245,11 @@ impl View {
             }
         }
         self.losses = losses;
+    }
+
+    /// Returns the loss of a target from [its start](ListedTarget::loss_since) on.
+    pub(super) fn total_loss(&self, target: &ListedTarget) -> Option<Ratio> {
+        Some(self.losses.get(&self.config(target).name)?.total)
     }
 
     fn find_losses(&self) -> HashMap<Name, OngoingLoss> {

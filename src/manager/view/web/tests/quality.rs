@@ -123,6 +123,7 @@ fn the_pages_say_since_when_a_target_has_lost_packets_although_the_board_has_onl
         let list = ask(&web, "/?sort=loss");
         let row = part(&list, "id=\"t-cam\"", "</tr>");
         assert!(words(row).contains(&start) && row.contains("bar-partial"), "{start}: {row}");
+        assert_eq!(words(row).contains("6.2% packet loss since"), !is_lossy, "{row}");
         assert_eq!(words(row).contains("Lossy 3 h"), is_lossy, "{row}");
         assert_eq!(ask(&web, "/?state=slow").contains("Only lossy: 1 of"), is_lossy);
         let page = ask(&web, "/target/cam");
