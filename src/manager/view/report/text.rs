@@ -63,12 +63,12 @@ impl Report {
         out += &self.list_table("OUTAGE", listed.outage_entries(), width);
         out += &self.list_table("PARTIAL OUTAGE", listed.partial_outage_entries(), width);
         out += &listed.site_sections(width);
+        out += &listed.failed_probes_table(width);
         out += &self.stats_tables(listed.rows(), width);
         out += &self.goal_table(listed.rows(), width);
         out += &listed.time_table(width);
         out += &listed.site_table(width);
         out.extend(self.describe_unmeasured().map(paragraph));
-        out += &listed.failed_probes_table(width);
         out += &self.list_table("MAINTENANCE", listed.maintenance_entries(format_length), width);
         out += &self.list_table("UNOBSERVED", listed.gap_entries(), width);
         out += &listed.certificate_table(width);
@@ -172,9 +172,10 @@ impl Report {
             .tags
             .iter()
             .filter_map(|(name, all)| self.total_row(name.as_str(), all, by_tag.get(name)?, None));
-        stats_table("TARGET", targets.collect(), width)
-            + &stats_table("GROUP", groups.collect(), width)
-            + &stats_table("TAG", tags.collect(), width)
+        let has_loss = self.rows().any(|row| is_listed_loss(row.part.stats.counted.loss));
+        stats_table("TARGET", targets.collect(), has_loss, width)
+            + &stats_table("GROUP", groups.collect(), has_loss, width)
+            + &stats_table("TAG", tags.collect(), has_loss, width)
     }
 
     /// Formats the total of a group's or a tag's `rows`, which is `all` unless some are shown as off.
@@ -185,7 +186,7 @@ impl Report {
         all: &ReportStats,
         rows: &[Row<'_>],
         goal: Option<Goal>,
-    ) -> Option<[String; 11]> {
+    ) -> Option<[String; 12]> {
         let counted = counted_rows(rows);
         if counted.is_empty() {
             None
@@ -197,7 +198,7 @@ impl Report {
     }
 
     /// Formats one row for `stats_table`. A missing value is shown as a dash.
-    fn stats_row(&self, name: &str, stats: &ReportStats, goal: Option<Goal>) -> [String; 11] {
+    fn stats_row(&self, name: &str, stats: &ReportStats, goal: Option<Goal>) -> [String; 12] {
         let ReportStats { counted, uptime, .. } = stats;
         let [p50, p95, p99, max] = counted.quantiles().map(|us| or_dash(us.map(format_latency)));
         let probes = counted.probes - stats.heartbeat_polls;
@@ -209,6 +210,7 @@ impl Report {
             format_count(uptime.outages.len() as u64),
             or_dash(uptime.longest_ms().map(format_length)),
             or_dash(uptime.mttr_ms().map(format_length)),
+            or_dash(counted.loss.short_percent()),
             p50,
             p95,
             p99,
@@ -288,8 +290,7 @@ impl Report {
             let ReportStats { counted, heartbeat_polls, .. } = &row.part.stats;
             let failed = counted.failed().saturating_sub(counted.outage_failures);
             let answered = Ratio(counted.succeeded(), counted.succeeded() + failed);
-            let is_lossy = counted.loss.hundredths() >= Some(LOSS_LISTED_MIN);
-            if (is_lossy || failed > 0) && *heartbeat_polls == 0 {
+            if (is_listed_loss(counted.loss) || failed > 0) && *heartbeat_polls == 0 {
                 let worst = answered.missing().max(counted.loss.hundredths());
                 rows.push((
                     Reverse(worst),
@@ -407,11 +408,21 @@ fn evidence_tables(findings: &LineFindings<'_>, width: usize) -> String {
     fitted_table(titles, rows, &[], width) + &grid_text(&grid(findings))
 }
 
-fn stats_table(title: &str, rows: Vec<[String; 11]>, width: usize) -> String {
-    let titles = [
-        title, "PROBES", "UPTIME", "OBSERVED", "OUTAGES", "LONGEST", "MTTR", "P50", "P95", "P99",
-        "MAX",
+fn is_listed_loss(loss: Ratio) -> bool {
+    loss.hundredths() >= Some(LOSS_LISTED_MIN)
+}
+
+/// Formats a table of statistics, which has a column for loss only if the report `has_loss`.
+fn stats_table(title: &str, mut rows: Vec<[String; 12]>, has_loss: bool, width: usize) -> String {
+    const LOSS_COLUMN: usize = 7;
+    let mut titles = [
+        title, "PROBES", "UPTIME", "OBSERVED", "OUTAGES", "LONGEST", "MTTR", "LOSS", "P50", "P95",
+        "P99", "MAX",
     ];
+    if !has_loss {
+        titles[LOSS_COLUMN] = "";
+        rows.iter_mut().for_each(|row| row[LOSS_COLUMN].clear());
+    }
     fitted_table(titles, rows, &["P99", "MTTR", "MAX", "PROBES"], width)
 }
 
@@ -447,8 +458,10 @@ mod tests {
         let data = tempfile::tempdir().unwrap();
         let report = run(data.path(), &Default::default(), Wall(0), Wall(1)).unwrap();
         let rows = vec![report.stats_row("printer-basement", &numbers, None)];
-        for (width, last_column) in [(100, "MAX\n"), (80, "P95\n")] {
-            let text = stats_table("TARGET", rows.clone(), width);
+        for (width, has_loss, last_column) in
+            [(100, false, "MAX\n"), (80, false, "P95\n"), (80, true, "P95\n")]
+        {
+            let text = stats_table("TARGET", rows.clone(), has_loss, width);
             assert!(text.lines().all(|line| line.len() <= width), "{text}");
             assert!(text.contains(last_column) && text.trim().lines().count() == 2, "{text}");
         }
