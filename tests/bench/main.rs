@@ -3,6 +3,7 @@
 
 mod agent;
 mod compare;
+mod costs;
 mod edits;
 mod fake;
 mod http;
@@ -47,6 +48,8 @@ const PARTS: &[(&str, Measure)] = &[
     ("years", years::years),
     ("card", years::card),
     ("edits", edits::edits),
+    ("costs", costs::costs),
+    ("copies", costs::copies),
     ("scale", scale::scale),
     ("embedded", tcp::embedded),
     ("rehearse", manager::rehearse),

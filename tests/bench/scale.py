@@ -387,7 +387,7 @@ def measure_commands(program: str, folders: list[Path]) -> Iterator[tuple[str, T
         yield "serve", turn
     with contextlib.ExitStack() as running:
         with alone():
-            # With `--http`, an edit would also make the manager read its history again in the background.
+            # The part `costs` measures what an edit adds to this with `--http`.
             managers = [running.enter_context(Manager(program, folder)) for folder in folders]
             for manager in managers:
                 manager.wait_for_address("listening on")

@@ -103,8 +103,8 @@ def line(members: str) -> str:
     return f'{text}"c":"{zlib.crc32(text.encode()):08x}"}}\n'
 
 
-def write_history(data: Path, number: int, site: str) -> None:
-    """Writes what a manager without a limit would have. All but the last 700 MB of results are summarised."""
+def write_history(data: Path, number: int, site: str, summarised_until: int) -> None:
+    """Writes what a manager without a limit would have."""
     agent = f"{number:016x}"
     folder = data / "history" / agent
     folder.mkdir(parents=True)
@@ -112,7 +112,7 @@ def write_history(data: Path, number: int, site: str) -> None:
     seq = 0
     segment_ms = max(800 // options.targets, 1) * HALF_HOUR
     for begins in range(NOW - options.days * DAY, NOW, segment_ms):
-        is_summarised = begins < NOW - 700 * DAY // options.targets
+        is_summarised = begins < summarised_until
         with open(folder / f"00000001-{agent}-{seq + 1:020}.jsonl", "w") as file:
             totals = f'"last":{seq},"stored":{seq},"summarised":0,"dropped":0,"thinned":{json.dumps(is_summarised)}'
             file.write(line(f'"base":"{agent}","agent":"{agent}","order":1,{totals}'))
@@ -204,7 +204,8 @@ def measure_history(programs: Path, data: Path) -> dict[str, float]:
 def history() -> list[dict[str, float]]:
     random.seed(1)
     for number, site in enumerate(SITES, 1):
-        write_history(options.dir / "generated", number, site)
+        # All but the last 700 MB of results are summarised.
+        write_history(options.dir / "generated", number, site, NOW - 700 * DAY // options.targets)
     results = []
     for programs in options.builds:
         data = shutil.copytree(options.dir / "generated", options.dir / "data", copy_function=os.link)

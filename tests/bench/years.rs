@@ -8,8 +8,6 @@ use std::process::Command;
 use crate::support::{Dir, MANAGER};
 use crate::table::Table;
 
-const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bench/years.py");
-
 type Add = fn(&mut Table, &str, &str, f64, f64);
 
 /// The script's name for each figure, its description, its unit, its goal, and how it is judged.
@@ -27,13 +25,17 @@ const FIGURES: [(&str, &str, &str, f64, Add); 10] = [
 ];
 
 pub fn years(dir: &Dir, table: &mut Table) {
-    let Some(printed) = run("-rn", &["history"], &dir.join("years")) else { return };
+    let Some(printed) = run("-rn", &["years.py", "history"], &dir.join("years")) else { return };
     for (name, what, unit, goal, add) in FIGURES {
         let (value, baseline) = figure(&printed, name);
         add(table, &format!("years: {what}{baseline}"), unit, goal, value);
     }
     let sizes = ["100", "1000"].map(|targets| {
-        run("-rn", &["history", "--days", "10", "--targets", targets], &dir.join(targets))
+        run(
+            "-rn",
+            &["years.py", "history", "--days", "10", "--targets", targets],
+            &dir.join(targets),
+        )
     });
     let [Some(small), Some(large)] = sizes else { return };
     for (name, what, ..) in
@@ -45,7 +47,7 @@ pub fn years(dir: &Dir, table: &mut Table) {
 }
 
 pub fn card(dir: &Dir, table: &mut Table) {
-    let Some(printed) = run("-mn", &["writes"], &dir.join("card")) else { return };
+    let Some(printed) = run("-mn", &["years.py", "writes"], &dir.join("card")) else { return };
     let (value, baseline) = figure(&printed, "written_mb");
     table.at_most(
         &format!("card: the manager of five sites writes{baseline}"),
@@ -55,16 +57,17 @@ pub fn card(dir: &Dir, table: &mut Table) {
     );
 }
 
-/// Runs the script in new `namespaces` and returns its output, or `None` if they are not allowed.
-fn run(namespaces: &str, args: &[&str], dir: &Path) -> Option<String> {
+/// Runs a script of this directory in new `namespaces`. Returns its output, or `None` if they are not allowed.
+pub fn run(namespaces: &str, command: &[&str], dir: &Path) -> Option<String> {
     let can_unshare = Command::new("unshare").args([namespaces, "ip", "link"]).output();
     if !can_unshare.is_ok_and(|output| output.status.success()) {
         eprintln!("  skipped, as it needs ip and unshare {namespaces}");
         return None;
     }
     let output = Command::new("unshare")
-        .args([namespaces, "python3", SCRIPT])
-        .args(args)
+        .args([namespaces, "python3", "-B"])
+        .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/bench").join(command[0]))
+        .args(&command[1..])
         .arg(dir)
         .args(Path::new(MANAGER).parent())
         .args(std::env::var_os("TCPMON_BASELINE"))
@@ -75,7 +78,7 @@ fn run(namespaces: &str, args: &[&str], dir: &Path) -> Option<String> {
 }
 
 /// Returns a figure, and a remark with that of the baseline if there is one.
-fn figure(printed: &str, name: &str) -> (f64, String) {
+pub fn figure(printed: &str, name: &str) -> (f64, String) {
     let values = printed.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     let mut values = values.unwrap_or_default().split(' ');
     let value =
