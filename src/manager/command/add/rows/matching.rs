@@ -1,22 +1,25 @@
 //! Finds the targets of the fleet that a row already stands for.
 
 use std::collections::{HashMap, HashSet};
+use std::iter::once;
 
 use crate::base::units::Host;
 use crate::config::script::{Exchange, TlsMode};
 use crate::fleet::{Fleet, FleetTarget, Service};
 use crate::manager::command::add::names;
+use crate::model::script::preset::Preset;
 use crate::model::{Name, TargetAddress};
 
-/// Maps a target's name and its [`address_key`]s to indices into [`Fleet::targets`].
+/// Maps a target's name, its [`address_key`]s and its [`request_key`]s to indices into [`Fleet::targets`].
 ///
-/// The two kinds of key can't collide, because only addresses contain a colon.
+/// The keys can't collide, because they differ in their number of spaces.
 pub(super) type TargetIndex = HashMap<String, Vec<usize>>;
 
 pub(super) fn index_target(index: &mut TargetIndex, target: &FleetTarget, position: usize) {
-    let mut keys = vec![target.name.to_string(), address_key(&target.full_address(), None)];
-    if let Some(group) = &target.group {
-        keys.push(address_key(&target.full_address(), Some(group)));
+    let mut keys = vec![target.name.to_string()];
+    for group in once(None).chain(target.group.as_ref().map(Some)) {
+        let address = address_key(&target.full_address(), group);
+        keys.extend([request_key(&address, target.exchange.http_preset()), address]);
     }
     for key in keys {
         index.entry(key).or_default().push(position);
@@ -28,6 +31,29 @@ pub(super) fn index_target(index: &mut TargetIndex, target: &FleetTarget, positi
 pub(super) fn address_key(address: &TargetAddress, group: Option<&Name>) -> String {
     let address = address.to_string().to_lowercase();
     format!("{address} {}", group.map_or("", Name::as_str))
+}
+
+/// Returns the key of the targets under an [`address_key`] that request the same path as `http`, or
+/// that are no HTTP checks if that is `None`.
+fn request_key(address_key: &str, http: Option<&Preset>) -> String {
+    format!("{address_key} {}", http.map_or("", |preset| preset.path.as_deref().unwrap_or("/")))
+}
+
+/// Returns the positions of the targets under an [`address_key`] that may have the `listed` check, in
+/// ascending order. That leaves out other paths, of which one host can have thousands.
+pub(super) fn similar_checks(
+    index: &TargetIndex,
+    address_key: &str,
+    listed: &Exchange,
+) -> Vec<usize> {
+    let keys = match listed.http_preset() {
+        None => vec![address_key.to_string()],
+        http => vec![request_key(address_key, http), request_key(address_key, None)],
+    };
+    let mut positions =
+        Vec::from_iter(keys.iter().filter_map(|key| index.get(key)).flatten().copied());
+    positions.sort_unstable();
+    positions
 }
 
 /// Identifies a host within a group.
@@ -78,7 +104,7 @@ pub(super) fn look_up<'f>(
 /// Returns the position of a target without a group that has the name and the check of a listed `row`.
 pub(super) fn find_ungrouped(fleet: &Fleet, index: &TargetIndex, row: &Service) -> Option<usize> {
     let (address, exchange) = row.endpoint.as_ref().ok().filter(|_| !row.is_named)?;
-    index.get(&address_key(address, None))?.iter().copied().find(|position| {
+    similar_checks(index, &address_key(address, None), exchange).into_iter().find(|position| {
         let target = &fleet.targets[*position];
         target.group.is_none() && names::fits(row, &target.name) && has_check(target, row, exchange)
     })
@@ -99,8 +125,11 @@ pub(super) fn twin_at_home<'f>(
     if is_elsewhere || address.kind.is_heartbeat() {
         return None;
     }
-    let targets = look_up(fleet, index, &address_key(address, None));
-    targets.into_iter().find(|it| it.group.is_none() && has_check(it, row, exchange))
+    let positions = similar_checks(index, &address_key(address, None), exchange);
+    positions
+        .into_iter()
+        .map(|position| &fleet.targets[position])
+        .find(|it| it.group.is_none() && has_check(it, row, exchange))
 }
 
 /// Returns whether `target` has everything that a URL can express about the check `listed` in `row`.

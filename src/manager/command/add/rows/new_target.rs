@@ -2,7 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::matching::{TargetIndex, address_key, has_check, look_up, names_built_in};
+use super::matching::{
+    TargetIndex, address_key, has_check, look_up, names_built_in, similar_checks,
+};
 use crate::base::error::Result;
 use crate::base::hint;
 use crate::base::units::Host;
@@ -55,11 +57,12 @@ pub(super) fn new_target<'f>(
         Some(group) if is_local => names_built_in(target) || fleet.site_group(group).is_none(),
         group => row.group.is_none() || *group == row.group,
     };
-    let find_same = |key: &str| {
-        look_up(fleet, index, key).into_iter().filter(counts).find(|target| {
-            has_check(target, row, &exchange) && (!is_named || address == target.full_address())
-        })
+    let is_same = |target: &&FleetTarget| {
+        counts(target)
+            && has_check(target, row, &exchange)
+            && (!is_named || address == target.full_address())
     };
+    let find_same = |name: &str| look_up(fleet, index, name).into_iter().find(is_same);
     if let Some(group) = &row.group {
         // Devices at different locations often have the same name. If the name is already taken
         // outside this group, prefix it with the group's name.
@@ -75,7 +78,13 @@ pub(super) fn new_target<'f>(
         }
     }
 
-    let key = if is_named { names[0].clone() } else { address_key(&address, row.group.as_ref()) };
+    let same = if is_named {
+        find_same(&names[0])
+    } else {
+        let positions =
+            similar_checks(index, &address_key(&address, row.group.as_ref()), &exchange);
+        positions.into_iter().map(|position| &fleet.targets[position]).find(is_same)
+    };
     // Also look for an existing target that has no explicit name, and so is named after its
     // address.
     let unnamed = look_up(fleet, index, &default_name_for(&address));
@@ -83,10 +92,10 @@ pub(super) fn new_target<'f>(
         let is_unnamed = row.names.is_empty() && target.name.as_str().starts_with('-');
         is_unnamed && target.full_address() == address
     });
-    if let Some(target) = find_same(&key).or(unnamed) {
+    if let Some(target) = same.or(unnamed) {
         return Ok(RowTarget::Present(target));
     }
-    if let Some(target) = look_up(fleet, index, &key).first().filter(|_| is_named) {
+    if let Some(target) = look_up(fleet, index, &names[0]).first().filter(|_| is_named) {
         let name = &target.name;
         let address = target.full_address();
         let place = target.group.as_ref().map_or_default(|it| format!(" in the group {it}"));
