@@ -108,12 +108,16 @@ pub(super) struct Membership {
 pub(super) struct Terms {
     pub zone: Option<Zone>,
     pub goal: Option<Goal>,
+    /// Whether a dependency outside a target's group can cause its downtime. This is set for the
+    /// fleet, but releases up to 0.13.0 didn't record it, so the rule doesn't apply to their time.
+    pub counts_dependencies: bool,
 }
 
 /// Zones are compared by name, because an update of the time zone database is not an edit.
 impl PartialEq for Terms {
     fn eq(&self, other: &Terms) -> bool {
         self.goal == other.goal
+            && self.counts_dependencies == other.counts_dependencies
             && self.zone.as_ref().map(Zone::name) == other.zone.as_ref().map(Zone::name)
     }
 }
@@ -284,7 +288,7 @@ object_fields!(Traits: group, agents, was, settings as inline, is_heartbeat as "
     tags or Vec::<Name>::new());
 object_fields!(Membership: anchors, main_line or Vec::new(), is_implied as "implied" or false);
 
-object_fields!(Terms: zone, goal);
+object_fields!(Terms: zone, goal, counts_dependencies or false);
 
 /// Returns the settings that affect how results are evaluated, omitting those that only affect
 /// probing.

@@ -130,6 +130,14 @@ impl Catalogue {
             for at in windows.revised_at(target, &existed, period.until) {
                 add(at, RevisionKind::Maintenance);
             }
+            // A dependency's maintenance excuses the downtime that it causes.
+            let upstream = self.with_dependencies(Vec::from_iter(parents(target, period)), period);
+            for dependency in upstream.into_iter().filter_map(|id| self.by_id(id)) {
+                let liable = self.liable_periods(target, dependency).intersection(&existed);
+                for at in windows.revised_at(dependency, &liable, period.until) {
+                    add(at, RevisionKind::Maintenance);
+                }
+            }
             let mut groups = BTreeSet::new();
             for (span, group) in target.groups() {
                 let span = span.overlap(period);
@@ -178,7 +186,15 @@ impl Catalogue {
             unvisited.extend(present.flat_map(|(_, membership)| &membership.anchors));
         }
         unvisited.extend(targets.iter().flat_map(|target| parents(target, period)));
+        self.with_dependencies(unvisited, period)
+    }
 
+    /// Returns the `unvisited` targets, and their direct and indirect dependencies during `period`.
+    fn with_dependencies<'c>(
+        &'c self,
+        mut unvisited: Vec<&'c TargetId>,
+        period: Span,
+    ) -> HashSet<TargetId> {
         let mut upstream = HashSet::new();
         while let Some(id) = unvisited.pop() {
             let Some(target) = self.by_id(*id).filter(|target| upstream.insert(target.id)) else {

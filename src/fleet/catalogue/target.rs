@@ -25,6 +25,13 @@ pub(super) struct Version {
     pub is_forgotten: bool,
 }
 
+impl Version {
+    /// Like [`Version::group`], but ignores a first group that the target got later.
+    pub fn configured_group(&self) -> Option<&Name> {
+        self.state.traits.group.as_ref().and(self.group.as_ref())
+    }
+}
+
 /// A target that is or was in the fleet.
 #[derive(Debug, Clone)]
 pub struct CatalogueTarget {
@@ -265,8 +272,7 @@ impl CatalogueTarget {
 
     /// Like [`CatalogueTarget::group_at`], but ignores a first group that the target got later.
     pub fn configured_group_at(&self, at: Wall) -> Option<&Name> {
-        let version = self.version_at(at);
-        version.state.traits.group.as_ref().and(version.group.as_ref())
+        self.version_at(at).configured_group()
     }
 
     /// Returns the target's group membership over time, oldest first. Each item is a period and the

@@ -1,15 +1,18 @@
-//! The terms on which a group is reported: the time zone that delimits its months, and its goal.
+//! The terms on which a group is reported: the time zone that delimits its months, its goal, and
+//! whose failures count against that goal.
 //!
-//! Both are recorded over time, so that editing them doesn't change a period that has ended.
+//! All are recorded over time, so that editing them doesn't change a period that has ended.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::once;
 
 use super::entry::{Change, Terms};
 use super::target::CatalogueTarget;
-use super::{Catalogue, Dated};
+use super::{Catalogue, Dated, eras};
 use crate::base::time_zone::{Month, Zone};
 use crate::fleet::Fleet;
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
 use crate::model::{Goal, Name, TargetGoal, Wall};
 
 /// The history of the terms of the fleet and of each group.
@@ -54,14 +57,15 @@ impl TermsHistory {
     /// A group that has left the fleet keeps its terms, which still apply to its last month.
     pub fn diff(&self, fleet: &Fleet, renamed: &BTreeMap<Name, Name>, changes: &mut Vec<Change>) {
         // The fleet's terms are recorded even if they are empty, to mark when recording began.
-        let terms = Terms { zone: fleet.zone.clone(), goal: None };
+        let terms = Terms { zone: fleet.zone.clone(), goal: None, counts_dependencies: true };
         if terms_at(&self.fleet, Wall::ONGOING) != Some(&terms) {
             changes.push(Change::Terms(None, terms));
         }
 
         let mut groups = BTreeMap::new();
         for group in &fleet.groups {
-            groups.insert(&group.name, Terms { zone: group.zone.clone(), goal: group.goal });
+            let terms = Terms { zone: group.zone.clone(), goal: group.goal, ..Terms::default() };
+            groups.insert(&group.name, terms);
         }
         for name in fleet.group_names() {
             groups.entry(name).or_default();
@@ -79,7 +83,34 @@ fn terms_at(history: &[(Wall, Terms)], at: Wall) -> Option<&Terms> {
     history.iter().rfind(|(from, _)| *from <= at).map(|(_, terms)| terms)
 }
 
+/// Returns the periods in which the terms in `history` meet a `condition`.
+fn periods_with(history: Option<&Dated<Terms>>, condition: fn(&Terms) -> bool) -> Spans {
+    Spans::from_iter(eras(history).filter(|(_, terms)| condition(terms)).map(|(era, _)| era))
+}
+
 impl Catalogue {
+    /// Returns the periods in which failures of `target` that `dependency` causes are its downtime,
+    /// because it had a goal, and a group that the dependency was not in.
+    ///
+    /// A goal or a first group that was set later doesn't count, so that no edit changes past downtime.
+    pub fn liable_periods(&self, target: &CatalogueTarget, dependency: &CatalogueTarget) -> Spans {
+        let mut periods = Vec::new();
+        for (era, version) in target.eras() {
+            let Some(group) = version.configured_group() else { continue };
+            let with_goal = match version.state.traits.goal {
+                Some(TargetGoal::Own(_)) => Spans::new(vec![Span::ALL]),
+                Some(TargetGoal::Exempt) => continue,
+                None => periods_with(self.terms.groups.get(group), |terms| terms.goal.is_some()),
+            };
+            let outside = dependency.eras().filter(|(_, it)| it.configured_group() != Some(group));
+            for span in outside.filter_map(|(span, _)| span.overlap(era)) {
+                periods.extend(with_goal.within(span));
+            }
+        }
+        let in_effect = periods_with(Some(&self.terms.fleet), |terms| terms.counts_dependencies);
+        Spans::new(periods).intersection(&in_effect)
+    }
+
     /// Returns whether `at` is before the upgrade from 0.3.0 or earlier, which recorded no terms.
     pub fn predates_terms(&self, at: Wall) -> bool {
         self.terms.fleet.first().is_none_or(|(first, _)| at < *first)

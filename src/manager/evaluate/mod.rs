@@ -31,6 +31,7 @@ pub mod own_address;
 pub mod packet_loss;
 pub mod quorum;
 pub mod record_router;
+pub mod root_causes;
 pub mod row;
 pub mod row_driver;
 pub mod site;

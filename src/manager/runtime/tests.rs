@@ -604,11 +604,16 @@ fn manager_with(parts: &[(&str, &str)]) -> Arc<Core> {
     core
 }
 
-/// Returns the catalogue as a command reads it.
+/// Removes the entry with which a manager dates the upgrade.
+fn without_upgrade(catalogue: &str) -> String {
+    catalogue.split_inclusive('\n').filter(|line| !line.contains("counts_dependencies")).collect()
+}
+
+/// Returns the catalogue as a command reads it, apart from the upgrade.
 fn catalogue_of_command() -> String {
     let mut fleet = Fleet::default();
     fleet_file::attach_catalogue(&mut fleet, "/manager".as_ref(), Wall(T0 as u64)).unwrap();
-    fleet.catalogue.to_text()
+    without_upgrade(&fleet.catalogue.to_text())
 }
 
 /// Returns which of the catalogue's three files exist.
@@ -638,7 +643,8 @@ fn the_catalogue_is_merged_once_wherever_the_disk_fails_or_the_power_is_cut() {
             assert_eq!(catalogue_of_command(), MERGED_CATALOGUE, "{case}");
             assert_eq!(catalogue_parts(), parts, "{case}");
             let saved = files::read_bounded(SPLIT_CATALOGUE[0].0.as_ref(), 1 << 20).unwrap();
-            states.insert((saved == MERGED_CATALOGUE.as_bytes(), parts));
+            let saved = without_upgrade(&String::from_utf8(saved).unwrap());
+            states.insert((saved == MERGED_CATALOGUE, parts));
 
             if core.fleet_path().is_none() {
                 core.load("/fleet.json".as_ref()).unwrap();

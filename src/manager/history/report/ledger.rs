@@ -7,7 +7,7 @@
 //! |---|---|
 //! | a maintenance window with `exclude` applies | excluded |
 //! | the target is up or slow | up |
-//! | the target is down | down |
+//! | the target is down, or inherits the downtime of a dependency outside its group | down |
 //! | a target that it depends on is down | unobserved, because a dependency failed |
 //! | an [`Explanation`] covers the moment | unobserved, with the cause from the first such explanation |
 //! | none of the above | unobserved, because the target could not be checked |

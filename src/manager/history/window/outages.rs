@@ -14,7 +14,7 @@ use crate::manager::history::sites::write_trace;
 use crate::manager::history::uptime::{DownSpan, Uptime};
 use crate::model::line::Hop;
 use crate::model::maintenance::Span;
-use crate::model::stats::ResultAccumulator;
+use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::wording::Reason;
 use crate::model::{Failure, Name, Wall};
 
@@ -158,7 +158,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             (removed_at < window.until).then_some(removed_at)
         });
         let span = Span { from, until: until.unwrap_or(window.until) };
-        let observers = self.agents_of(target).filter(|agent| self.saw_down(target, agent, span));
+        let inherited = Spans::from_iter(self.inherited_downtime(target).within(span));
+        let observers =
+            self.agents_of(target).filter(|agent| self.saw_down(target, agent, span, &inherited));
         let agents: Vec<Name> = observers.cloned().collect();
 
         let cause = self.visible_cause(target, &agents, span, selection);
@@ -235,11 +237,14 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         })
     }
 
-    /// Returns whether `agent` saw the target down at any time during `span`.
-    fn saw_down(&self, target: &Name, agent: &Name, span: Span) -> bool {
+    /// Returns whether `agent` saw the target down at any time during `span`, or unreachable during
+    /// its `inherited` downtime.
+    fn saw_down(&self, target: &Name, agent: &Name, span: Span, inherited: &Spans) -> bool {
         let Some(row) = self.row_no(target, agent) else { return false };
-        self.timelines.row(row).periods().any(|(period, state)| {
-            state == State::Down && period.from < span.until && span.from < period.until
+        self.timelines.row(row).periods().any(|(period, state)| match state {
+            State::Down => period.from < span.until && span.from < period.until,
+            State::Unreachable => inherited.overlaps(period),
+            _ => false,
         })
     }
 }

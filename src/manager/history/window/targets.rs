@@ -8,7 +8,8 @@ use crate::fleet::{AgentNames, CatalogueTarget, Selection};
 use crate::manager::board::is_in_lan;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::RowNo;
-use crate::manager::evaluate::timeline::{StateChange, periods_in, restrict};
+use crate::manager::evaluate::root_causes::root_causes;
+use crate::manager::evaluate::timeline::{StateChange, overlay, periods_in, restrict};
 use crate::manager::history::uptime::Uptime;
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::Span;
@@ -105,8 +106,32 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         all
     }
 
+    /// Returns the periods in which `target` was unreachable that count as its downtime all the same,
+    /// because it has a goal, and the cause was outside its group and not in excluded maintenance.
+    pub(super) fn inherited_downtime(&self, target: &Name) -> Spans {
+        let catalogue = &self.scope.catalogue;
+        let index = self.layout.target_index(target);
+        let index = index.filter(|index| !self.layout.targets[*index].parents.is_empty());
+        let Some((index, known)) = index.zip(catalogue.get(target)) else {
+            return Spans::default();
+        };
+
+        let mut downtime = Vec::new();
+        for (cause, periods) in root_causes(&self.layout, &self.timelines, index) {
+            let name = self.layout.rows_of(cause).next().map(|row| &self.rows[row].target);
+            let Some(dependency) = name.and_then(|name| catalogue.get(name)) else { continue };
+            let mut liable = periods.intersection(&catalogue.liable_periods(known, dependency));
+            if let Some(scoped) = self.scope.targets.get(&dependency.label) {
+                liable = liable.without(&scoped.excluded);
+            }
+            downtime.extend(liable.iter());
+        }
+        Spans::new(downtime)
+    }
+
     /// Returns a target's state changes, either overall or as seen by `agent`. The result is only
-    /// accurate from `since` onwards.
+    /// accurate from `since` onwards. The overall state is down during any
+    /// [inherited downtime](Self::inherited_downtime).
     ///
     /// If an agent's records for a period have been deleted, the overall state for that period
     /// comes from the target's saved timeline. Recomputing it from the other agents' records could
@@ -122,20 +147,25 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             Some(agent) => self.row_no(target, agent).map(|row| self.timelines.row(row)),
             None => self.layout.target_index(target).map(|index| self.timelines.target(index)),
         };
-        let changes = timeline.map_or(&[][..], |timeline| &timeline.changes);
+        let mut changes = Cow::Borrowed(timeline.map_or(&[][..], |timeline| &timeline.changes));
+        let inherited =
+            if agent.is_none() { self.inherited_downtime(target) } else { Spans::default() };
+        if !inherited.is_empty() {
+            changes = Cow::Owned(overlay(&changes, &[(Wall(0), State::Down)], &inherited));
+        }
 
         let lacking = self.lacking_time(self.agents_of(target).filter(|_| agent.is_none()));
         let complete_from = lacking.iter().next_back().unwrap_or_default().until;
         let selected = self.selected_spans(target, selection);
         if agent.is_some() || since >= complete_from {
-            return restrict(Cow::Borrowed(changes), &selected);
+            return restrict(changes, &selected);
         }
         // End the timeline when the target was removed. The saved timeline may predate the removal,
         // in which case it doesn't end there by itself. Results count until their agent has stopped.
         let removed = self.scope.catalogue.get(target).and_then(CatalogueTarget::removed);
         let end = removed.map(|at| changes.last().map_or(at, |(last, _)| at.max(*last)));
         let lifetime = end.map_or(Span::ALL, |until| Span { until, ..Span::ALL });
-        let spliced = self.saved.days.timeline(target, changes, &lacking);
+        let spliced = self.saved.days.timeline(target, &changes, &lacking);
         restrict(Cow::Owned(spliced), &Spans::from_iter(selected.within(lifetime)))
     }
 

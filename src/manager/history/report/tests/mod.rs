@@ -6,6 +6,7 @@ mod closed;
 mod customers;
 mod figures;
 mod identity;
+mod inherited;
 mod list;
 mod live;
 mod provider;
