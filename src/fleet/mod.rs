@@ -252,7 +252,7 @@ impl Fleet {
 
     /// Iterates over the targets whose agents the manager has to choose.
     pub(crate) fn targets_to_place(&self) -> impl Iterator<Item = &FleetTarget> {
-        self.targets.iter().filter(|target| target.probers().is_none())
+        self.targets.iter().filter(|target| target.probers().is_none() && !target.is_waiting())
     }
 
     /// Iterates over the group of each target that has one.
@@ -444,7 +444,7 @@ impl Fleet {
 
     /// Like [`Fleet::no_agent_warning`], but also warns about individual targets that no agent
     /// probes. This happens if a target's `agents` list is empty, or names only agents that have
-    /// yet to join.
+    /// yet to join. Targets that wait for their group's agent have a warning of their own.
     pub(crate) fn unprobed_warning(&self) -> Option<String> {
         const NAMED_MAX: usize = 20;
         if self.agents.is_empty() {
@@ -452,7 +452,8 @@ impl Fleet {
         }
         let is_probed =
             |it: &FleetTarget| self.agents.iter().any(|agent| it.probed_by(&agent.name));
-        let unprobed = self.targets.iter().filter(|target| !target.paused && !is_probed(target));
+        let active = self.targets.iter().filter(|target| !target.paused && !target.is_waiting());
+        let unprobed = active.filter(|target| !is_probed(target));
         let names = list_if_any(unprobed.map(|target| &target.name), NAMED_MAX)?;
         Some(format!("there is no agent to probe {names}"))
     }

@@ -35,7 +35,7 @@ const AUTH_SCHEMES: [&str; 3] = ["basic", "bearer", "token"];
 const COMMAND_BYTES_MAX: usize = 8;
 
 /// How likely it is that something is secret, in ascending order.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum Secrecy {
     #[default]
     None,

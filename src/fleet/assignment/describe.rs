@@ -1,18 +1,21 @@
 //! Explains who probes a target and why, and warns where the user should choose.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::placement::{Placement, Placements, Stage, written_scope};
-use super::{Candidate, Outcome, Roster, Rule, Sighting};
+use super::{BUILT_IN_ONLY, Candidate, Outcome, Roster, Rule, Sighting};
 use crate::base::hint;
 use crate::base::secret::Secrecy;
 use crate::base::text::{format_list, limit_lines, list_if_any};
 use crate::base::units::AddressScope;
-use crate::fleet::{Fleet, FleetTarget};
+use crate::fleet::{BUILT_IN, Fleet, FleetTarget};
 use crate::model::Name;
+use crate::model::wording::NOT_MEASURED;
 
 /// Maximum number of agents or targets that a message lists by name.
 const NAMED_MAX: usize = 10;
+/// Maximum length of the names in one line of the log, which cuts off long lines.
+const LOGGED_NAMES_BYTES_MAX: usize = 1_400;
 const HOW_TO_CHOOSE: &str = "to choose, set the target's \"agents\"";
 
 /// A sentence about a target, and the agents that would have to be named in order to probe it.
@@ -25,6 +28,16 @@ struct Explanation {
 }
 
 impl Explanation {
+    /// Explains why a target waits for an agent in its `group`.
+    fn of_waiting(group: &Name) -> Explanation {
+        let invite = hint::manager(&format!("invite NAME --group {group}"));
+        let text = format!(
+            "{NOT_MEASURED} until the group {group} has an agent, because a private address is a \
+             different device in each network; to give it one, run: {invite}"
+        );
+        Explanation { text, left_out: BUILT_IN_ONLY.to_vec(), is_local: true }
+    }
+
     /// Returns the text, followed by the command that gives one of `targets` to such an agent.
     fn with_remedy(&self, targets: &[&str]) -> String {
         let (who, agent) = match &self.left_out[..] {
@@ -35,6 +48,7 @@ impl Explanation {
         let target = if let [target] = targets { target } else { "NAME" };
         let command = hint::manager(&format!("set {target} agents={agent}"));
         if self.is_local {
+            let who = if who == BUILT_IN { "the manager" } else { who };
             format!("{}; if the device is in the network of {who}, run: {command}", self.text)
         } else {
             format!("{}; if {who} should probe it, run: {command}", self.text)
@@ -42,12 +56,19 @@ impl Explanation {
     }
 }
 
-/// Returns a line for each different explanation, which starts with the names of its targets.
-fn summarise<'t>(explanations: impl Iterator<Item = (&'t Name, Explanation)>) -> Vec<String> {
+fn names_by_explanation<'t>(
+    explanations: impl Iterator<Item = (&'t Name, Explanation)>,
+) -> BTreeMap<Explanation, Vec<&'t str>> {
     let mut names: BTreeMap<Explanation, Vec<&str>> = BTreeMap::new();
     for (name, explanation) in explanations {
         names.entry(explanation).or_default().push(name.as_str());
     }
+    names
+}
+
+/// Returns a line for each different explanation, which starts with the names of its targets.
+fn summarise<'t>(explanations: impl Iterator<Item = (&'t Name, Explanation)>) -> Vec<String> {
+    let names = names_by_explanation(explanations);
     let lines = names.iter().map(|(explanation, names)| {
         format!("{}: {}", format_list(names, NAMED_MAX), explanation.with_remedy(names))
     });
@@ -72,6 +93,49 @@ impl Fleet {
         self.describe_all(changed.map(|(target, _)| target), now)
     }
 
+    /// Returns log lines that name each target that starts to wait, or that loses a customer's agent
+    /// because of its path. The catalogue must not have been updated since the fleet was assigned.
+    pub(crate) fn withdrawals(&self, placements: &Placements) -> Vec<String> {
+        let roster = Roster::of(self);
+        let mut customers = roster.candidates.clone();
+        customers.retain(|Candidate { agent, .. }| {
+            roster.customer_agents.contains(&agent.name)
+                && self.catalogue.remembers_agent(&agent.name)
+        });
+        let may_lose = |target: &FleetTarget| {
+            !customers.is_empty() && target.has_path() && target.probers().is_none()
+        };
+        if !self.targets.iter().any(|target| target.is_waiting() || may_lose(target)) {
+            return Vec::new();
+        }
+
+        let mut affected = Vec::new();
+        for (target, previous) in self.targets.iter().zip(self.catalogue.previous_states(self)) {
+            let is_affected = match previous {
+                _ if target.is_waiting() => previous.is_none_or(|it| !it.was_waiting()),
+                Some(previous) if may_lose(target) => {
+                    let placement = placements.of(target);
+                    let secrecy = target.exchange.secrecy();
+                    customers.iter().any(|&it| {
+                        previous.agents.is_none_or(|agents| agents.contains(&it.agent.name))
+                            && roster.rule(it, target, secrecy, placement) == Rule::Path
+                    })
+                }
+                _ => false,
+            };
+            affected
+                .extend(is_affected.then(|| (&target.name, roster.explain(target, placements))));
+        }
+        let mut lines = Vec::new();
+        for (explanation, names) in names_by_explanation(affected.into_iter()) {
+            let longest = names.iter().map(|name| name.len() + ", ".len()).fold(1, usize::max);
+            for names in names.chunks(LOGGED_NAMES_BYTES_MAX / longest) {
+                lines.push(format!("{}: {}", names.join(", "), explanation.with_remedy(names)));
+            }
+        }
+        lines
+    }
+
     /// Returns a line that says who probes `targets` and why, or several lines if they differ.
     pub(crate) fn describe_all<'t>(
         &self,
@@ -88,16 +152,22 @@ impl Fleet {
         let roster = Roster::of(self);
         let old_roster = Roster::of(before);
         let mut exclusions = Vec::new();
+        let mut by_classes = HashMap::new();
         for (index, target) in self.targets.iter().enumerate() {
             let placement = placements.of(target);
             let old = before.targets.get(index).filter(|old| old.address == target.address);
             let was_named = old.is_some_and(|old| old.probers().is_some());
-            let mut agents = roster.left_out(target, placement);
-            if let Some(old) = old.filter(|old| old.exchange == target.exchange) {
-                let known = old_roster.left_out(old, placement);
+            let same_check = old.filter(|old| old.exchange == target.exchange);
+            let old_class = same_check.map(|old| old_roster.class_of(old, placement));
+            let classes = (roster.class_of(target, placement), old_class);
+            let agents: &Vec<Name> = by_classes.entry(classes).or_insert_with(|| {
+                let known = same_check.map(|old| old_roster.left_out(old, placement));
+                let known: HashSet<Name> = known.into_iter().flatten().collect();
+                let mut agents = roster.left_out(target, placement);
                 agents.retain(|agent| !known.contains(agent));
-            }
-            let Some(mut exclusion) = roster.exclusion(target, agents) else { continue };
+                agents
+            });
+            let Some(mut exclusion) = roster.exclusion(target, agents.clone()) else { continue };
             // Only the manager has the catalogue and the results that let an agent keep a target.
             if old.is_some() && target.exchange.secrecy() < Secrecy::Likely {
                 if was_named && written_scope(target) != Some(AddressScope::Public) {
@@ -111,7 +181,8 @@ impl Fleet {
         summarise(exclusions.into_iter())
     }
 
-    /// Returns a warning for each of `targets` that the rules may have given to the wrong agents.
+    /// Returns warnings about those `targets` that are waiting, or that the rules may have given to the
+    /// wrong agents.
     pub(crate) fn placement_warnings(
         &self,
         targets: &[FleetTarget],
@@ -121,14 +192,19 @@ impl Fleet {
         let roster = Roster::of(self);
         let misspelt =
             if self.groups.is_empty() { BTreeMap::new() } else { self.misspelt_groups() };
-        let mut warnings = Vec::new();
+        let waiting = targets.iter().filter(|target| target.is_waiting() && !target.paused);
+        let mut warnings = self.describe_all(waiting, placements);
         for target in targets {
+            let typo = target.group.as_ref().and_then(|group| misspelt.get(group));
+            if target.is_waiting() {
+                warnings.extend(typo.map(|typo| format!("{}: {typo}", target.name)));
+                continue;
+            }
             if target.probers().is_some() {
                 warnings.extend(roster.withheld_warning(target, None, sighting));
                 continue;
             }
             let placement = placements.of(target);
-            let typo = target.group.as_ref().and_then(|group| misspelt.get(group));
             let is_unplaced = !placement.is_some_and(Placement::is_held);
             if let Some(typo) = typo.filter(|_| is_unplaced)
                 && !roster.left_out(target, placement).is_empty()
@@ -206,8 +282,7 @@ impl Roster<'_> {
     /// Returns the agents that don't get `target` because they are in a group, or because it has
     /// credentials. Once an agent has found the address, those at other places don't count.
     fn left_out(&self, target: &FleetTarget, placement: Option<&Placement>) -> Vec<Name> {
-        let is_named = target.agents.is_some() || target.derived.group_agents.is_some();
-        if is_named || target.kind.is_heartbeat() {
+        if target.named_agents().is_some() || target.kind.is_heartbeat() {
             return Vec::new();
         }
         let found = placement.filter(|it| !it.is_unconfirmed && !it.holders.is_empty());
@@ -216,7 +291,7 @@ impl Roster<'_> {
             let is_kept_out = if target.has_credentials() {
                 !agent.is_built_in()
             } else {
-                matches!(rule, Rule::Secret | Rule::OtherGroup)
+                matches!(rule, Rule::Secret | Rule::OtherGroup | Rule::Path)
             };
             if is_kept_out && found.is_none_or(|it| it.admits(target, &agent.name, false)) {
                 agents.push(agent.name.clone());
@@ -235,6 +310,8 @@ impl Roster<'_> {
             "it may contain a secret, so it is kept from the agents in groups"
         } else if self.is_of_customer(target) {
             "its group has a token, so it is kept from the agents of other groups"
+        } else if target.has_path() && left_out.iter().all(|it| self.customer_agents.contains(it)) {
+            "its URL has a path or query, so it is kept from the agents of groups with a token"
         } else {
             "a group's private address isn't tried by the agents of other groups"
         };
@@ -244,6 +321,9 @@ impl Roster<'_> {
 
     /// Says who probes `target`, and why.
     fn explain(&self, target: &FleetTarget, placements: &Placements) -> Explanation {
+        if let Some(group) = target.group.as_ref().filter(|_| target.is_waiting()) {
+            return Explanation::of_waiting(group);
+        }
         let placement = placements.of(target);
         let mut reasons = Vec::from_iter(fixed_reason(target));
         let left_out = self.left_out(target, placement);

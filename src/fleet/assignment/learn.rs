@@ -144,6 +144,7 @@ impl Placements {
             lans: self.lans.clone(),
             anchored_elsewhere: self.anchored_elsewhere.clone(),
             revoked: fleet.agents.iter().map(|agent| agent.name.clone()).collect(),
+            answered_groups: self.answered_groups.clone(),
         };
         // Every sighting of an agent tells whether it is revoked.
         let any_target = fleet.targets.first();
@@ -176,6 +177,7 @@ impl Placements {
             }
         }
         learned.by_address.extend(absent);
+        learned.answered_groups = learned.learn_answered_groups(fleet, sighting);
         memory::release(keyed);
         learned
     }

@@ -7,25 +7,29 @@
 //! | # | if | the agent probes the target |
 //! |---|---|---|
 //! | 1 | the target or its group has `agents` | if it is listed |
-//! | 2 | the target is a heartbeat or has credentials | if it is the manager |
-//! | 3 | the target is one of the agent's anchors | yes |
-//! | 4 | the agent is in a group, and the check is likely to have a secret | no |
-//! | 5 | the agent is in a group, and the target is another group's own | no |
-//! | 6 | the address is private for the agent | if the [`Placement`] admits it |
+//! | 2 | the target is a new device that is [`waiting`] for its group's agent | no |
+//! | 3 | the target is a heartbeat or has credentials | if it is the manager |
+//! | 4 | the target is one of the agent's anchors | yes |
+//! | 5 | the agent is in a group, and the check is likely to have a secret | no |
+//! | 6 | the agent is in a group, and the target is another group's own | no |
+//! | 7 | the agent's group has a `token_file`, and the check has a path or query | no |
+//! | 8 | the address is private for the agent | if the [`Placement`] admits it |
 //!
-//! Otherwise it does. If that leaves nobody, the manager probes the target.
+//! Otherwise it does. If the rows from 4 on leave nobody, the manager probes the target.
 //!
 //! Whichever row applies, a revoked agent keeps only the targets that have no other agent.
 //!
-//! A target is a group's own if its address is private, or if the group has a `token_file`. Row 5
-//! doesn't apply to an agent that has found the target's private address. Nor does row 4, if that
+//! A target is a group's own if its address is private, or if the group has a `token_file`. Rows 6
+//! and 7 don't apply to an agent that has found the target's private address. Nor does row 5, if that
 //! agent already has this very check, and its secret is not certain.
 
 mod describe;
 mod learn;
 mod placement;
+mod waiting;
 
 use std::collections::{HashMap, HashSet};
+use std::ptr;
 use std::sync::{Arc, LazyLock};
 
 pub use learn::{Location, Outcome, Sighting};
@@ -35,13 +39,13 @@ use super::{Fleet, FleetAgent, FleetTarget};
 use crate::base::secret::Secrecy;
 use crate::base::units::AddressScope;
 use crate::model::Name;
-use placement::{Placement, written_scope};
+use placement::{Placement, Stage, written_scope};
 
 /// An agent list that contains only the built-in agent.
 static BUILT_IN_ONLY: LazyLock<[Name; 1]> = LazyLock::new(|| [FleetAgent::built_in().name]);
 
 /// The agents of a target, unless they are simply those that it names, or all agents.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Assignment {
     pub agents: Vec<Name>,
     /// Whether the agents are only trying whether they can reach the target, so that their failures
@@ -49,6 +53,8 @@ pub struct Assignment {
     pub is_trial: bool,
     /// Whether a revoked agent was left out, in which case this also replaces a list of names.
     omits_revoked: bool,
+    /// Whether there are no agents because the target is [`waiting`] for one in its group.
+    pub is_waiting: bool,
 }
 
 /// The rule of the table that decides whether an agent probes a target that names no agents.
@@ -57,6 +63,7 @@ enum Rule {
     Anchor,
     Secret,
     OtherGroup,
+    Path,
     OtherPlace,
     Default,
 }
@@ -74,6 +81,25 @@ struct Candidate<'f> {
     is_grouped: bool,
 }
 
+/// All that the rules read of a target. They are applied once for each class, so that their cost
+/// doesn't grow with the product of the targets and the agents.
+#[derive(PartialEq, Eq, Hash)]
+struct Class<'t> {
+    /// Only set if a rule may single the target out.
+    name: Option<&'t Name>,
+    has_named_agents: bool,
+    is_heartbeat: bool,
+    has_credentials: bool,
+    secrecy: Secrecy,
+    has_path: bool,
+    has_group: bool,
+    is_of_customer: bool,
+    scope: Option<AddressScope>,
+    is_local: bool,
+    is_down_on_any: bool,
+    placement: Option<*const Placement>,
+}
+
 /// What the rules need to know about a fleet, looked up once for all targets.
 struct Roster<'f> {
     fleet: &'f Fleet,
@@ -81,6 +107,12 @@ struct Roster<'f> {
     /// The agents that would be candidates if they had joined.
     invited: Vec<Candidate<'f>>,
     has_ungrouped: bool,
+    /// The remote agents that are in a group.
+    grouped: HashSet<&'f Name>,
+    /// The agents of the `customer_groups`.
+    customer_agents: HashSet<&'f Name>,
+    /// The targets that are an anchor of any agent.
+    anchors: HashSet<&'f Name>,
     /// The groups with a `token_file`, which belong to customers even if they have no agents.
     customer_groups: HashSet<&'f Name>,
     /// Whether the manager can take a target, which it can't if a remote agent has its name.
@@ -89,23 +121,47 @@ struct Roster<'f> {
 
 impl<'f> Roster<'f> {
     fn of(fleet: &'f Fleet) -> Roster<'f> {
-        let grouped: HashSet<&Name> = fleet.groups.iter().flat_map(|group| &group.agents).collect();
+        let customers = fleet.groups.iter().filter(|group| group.token_file.is_some());
+        let mut grouped: HashSet<&Name> = fleet.groups.iter().flat_map(|it| &it.agents).collect();
+        let has_fallback =
+            fleet.all_agents().all(|agent| agent.is_built_in() || !agent.name.names_built_in());
         // The manager is never at a customer's site, even if a group lists it.
-        let candidate = |agent: &'f FleetAgent| Candidate {
-            agent,
-            is_grouped: grouped.contains(&agent.name) && !agent.is_built_in(),
-        };
+        grouped.retain(|name| !(has_fallback && name.names_built_in()));
+        let candidate =
+            |agent: &'f FleetAgent| Candidate { agent, is_grouped: grouped.contains(&agent.name) };
         let agents = fleet.declared_agents();
         let candidates: Vec<Candidate<'f>> = agents.map(candidate).collect();
-        let customers = fleet.groups.iter().filter(|group| group.token_file.is_some());
-        let mut all = fleet.all_agents();
         Roster {
             fleet,
             has_ungrouped: candidates.iter().any(|candidate| !candidate.is_grouped),
             candidates,
             invited: fleet.invited.iter().map(candidate).collect(),
+            grouped,
+            customer_agents: customers.clone().flat_map(|group| &group.agents).collect(),
+            anchors: fleet.all_agents().flat_map(|agent| &agent.anchors).collect(),
             customer_groups: customers.map(|group| &group.name).collect(),
-            has_fallback: all.all(|agent| agent.is_built_in() || !agent.name.names_built_in()),
+            has_fallback,
+        }
+    }
+
+    fn class_of<'t>(&self, target: &'t FleetTarget, placement: Option<&Placement>) -> Class<'t> {
+        let found = placement.filter(|placement| !placement.is_unconfirmed);
+        let mut holders = found.into_iter().flat_map(|placement| &placement.holders);
+        let is_special = self.anchors.contains(&target.name)
+            || holders.any(|holder| self.grouped.contains(holder));
+        Class {
+            name: is_special.then_some(&target.name),
+            has_named_agents: target.named_agents().is_some(),
+            is_heartbeat: target.kind.is_heartbeat(),
+            has_credentials: target.has_credentials(),
+            secrecy: target.exchange.secrecy(),
+            has_path: target.has_path(),
+            has_group: target.group.is_some(),
+            is_of_customer: self.is_of_customer(target),
+            scope: written_scope(target),
+            is_local: target.address.host.is_local(),
+            is_down_on_any: target.derived.is_down_on_any,
+            placement: placement.map(ptr::from_ref),
         }
     }
 
@@ -122,6 +178,8 @@ impl<'f> Roster<'f> {
     }
 
     /// Returns the rule that decides for one candidate. `secrecy` is that of the target's check.
+    ///
+    /// Whatever this reads of the target must be part of its [`Class`].
     fn rule(
         &self,
         Candidate { agent, is_grouped }: Candidate<'_>,
@@ -143,6 +201,12 @@ impl<'f> Roster<'f> {
             let keeps_target = || is_holder && self.fleet.had_target(name, target);
             if self.is_groups_own(target, name, placement) && !keeps_target() {
                 return Rule::OtherGroup;
+            }
+            // An agent that is being prepared in the manager's LAN holds all the addresses there.
+            let is_at_own_site = is_holder && placement.is_some_and(|it| it.stage != Stage::Home);
+            let is_kept_out = target.has_path() && self.customer_agents.contains(name);
+            if is_kept_out && !is_at_own_site && !keeps_target() {
+                return Rule::Path;
             }
         }
         let must_wait = is_grouped && self.has_ungrouped;
@@ -206,7 +270,7 @@ impl<'f> Roster<'f> {
         if agents.is_empty() && self.has_fallback {
             agents.extend_from_slice(&*BUILT_IN_ONLY);
         }
-        Some(Assignment { agents, is_trial, omits_revoked: false })
+        Some(Assignment { agents, is_trial, ..Assignment::default() })
     }
 
     /// Takes the `revoked` agents out of the `assignment` of `target`, if it has others.
@@ -230,7 +294,7 @@ impl<'f> Roster<'f> {
             return assignment;
         }
         let is_trial = assignment.is_some_and(|it| it.is_trial);
-        Some(Assignment { agents, is_trial, omits_revoked: true })
+        Some(Assignment { agents, is_trial, omits_revoked: true, is_waiting: false })
     }
 }
 
@@ -242,6 +306,23 @@ impl FleetTarget {
         self.kind.is_heartbeat() || self.has_credentials()
     }
 
+    /// Returns whether the target is an HTTP check of anything but `/`. No rule can tell every key in
+    /// a URL from an ordinary word.
+    fn has_path(&self) -> bool {
+        let path = self.exchange.http_preset().and_then(|preset| preset.path.as_deref());
+        path.is_some_and(|path| path != "/")
+    }
+
+    /// Returns the agents that the target's own entry or its group lists.
+    fn named_agents(&self) -> Option<&[Name]> {
+        self.agents.as_deref().or(self.derived.group_agents.as_deref())
+    }
+
+    /// Returns whether nobody probes the target until its group has an agent.
+    pub fn is_waiting(&self) -> bool {
+        self.derived.assignment.as_ref().is_some_and(|assignment| assignment.is_waiting)
+    }
+
     /// Returns whether the target's address leads each agent to its own host.
     pub fn is_on_loopback(&self) -> bool {
         written_scope(self) == Some(AddressScope::Own)
@@ -250,7 +331,7 @@ impl FleetTarget {
     /// Returns the agents to which the target's own entry or its group restricts it, or `None` if
     /// the choice is left to the manager. Use [`FleetTarget::probed_by`] for the result.
     pub fn probers(&self) -> Option<&[Name]> {
-        let named = self.agents.as_deref().or(self.derived.group_agents.as_deref());
+        let named = self.named_agents();
         if named.is_none() && self.needs_named_agents() {
             return Some(&*BUILT_IN_ONLY);
         }
@@ -260,7 +341,7 @@ impl FleetTarget {
     /// Returns the agents that probe the target, or `None` if all of them do.
     pub fn assigned_agents(&self) -> Option<&[Name]> {
         match &self.derived.assignment {
-            Some(assignment) if assignment.omits_revoked => Some(&assignment.agents),
+            Some(it) if it.omits_revoked || it.is_waiting => Some(&it.agents),
             assignment => self.probers().or_else(|| Some(&assignment.as_ref()?.agents)),
         }
     }
@@ -276,7 +357,7 @@ impl FleetTarget {
 impl Fleet {
     /// Assigns the targets that name no agents.
     ///
-    /// Without `placements`, no address has a place.
+    /// Without `placements`, no address has a place, and no target waits.
     pub(crate) fn assign(&mut self, placements: Option<&Placements>) {
         let assignments = self.assignments(placements);
         for (target, assignment) in self.targets.iter_mut().zip(assignments) {
@@ -312,20 +393,22 @@ impl Fleet {
     fn assignments(&self, placements: Option<&Placements>) -> Vec<Option<Arc<Assignment>>> {
         let roster = Roster::of(self);
         let mut assignments = Vec::with_capacity(self.targets.len());
-        let mut previous: Option<Arc<Assignment>> = None;
+        let mut by_class = HashMap::new();
         let revoked = placements.map_or_default(|placements| &placements.revoked[..]);
         for target in &self.targets {
             let placement = placements.and_then(|placements| placements.of(target));
-            let assignment = match target.probers() {
-                Some(_) => None,
-                None => roster.assignment(target, placement),
-            };
-            let assignment = roster.without_revoked(target, assignment, revoked);
-            // Neighbours in the file tend to have the same agents, so they share one list.
-            if assignment.is_some() && assignment.as_ref() != previous.as_deref() {
-                previous = assignment.clone().map(Arc::new);
-            }
-            assignments.push(assignment.and(previous.clone()));
+            let assign =
+                |assignment| roster.without_revoked(target, assignment, revoked).map(Arc::new);
+            assignments.push(match target.probers() {
+                Some(_) => assign(None),
+                None => by_class
+                    .entry(roster.class_of(target, placement))
+                    .or_insert_with(|| assign(roster.assignment(target, placement)))
+                    .clone(),
+            });
+        }
+        if let Some(placements) = placements {
+            roster.hold_back_new_devices(placements, &mut assignments);
         }
         assignments
     }
@@ -336,10 +419,11 @@ impl Fleet {
         let [built_in] = &*BUILT_IN_ONLY;
         self.agents.retain(|agent| !agent.is_implied);
         let is_implied = self.agent(built_in).is_none()
-            && self.targets.iter().any(|target| {
-                let may_imply = target.needs_named_agents() || target.derived.assignment.is_some();
-                may_imply && target.assigned_agents().is_some_and(|list| list.contains(built_in))
-            });
+            && self
+                .targets
+                .iter()
+                .filter_map(FleetTarget::assigned_agents)
+                .any(|list| list.contains(built_in));
         if is_implied {
             self.agents.push(FleetAgent::implied());
         }

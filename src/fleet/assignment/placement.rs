@@ -1,13 +1,13 @@
 //! What a manager remembers about the place of each private address.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::{Arc, LazyLock};
 
 use super::{Candidate, Location, Roster, Rule};
 use crate::base::json::{self, Field, Value, object_fields};
 use crate::base::keyword::words;
-use crate::base::units::{AddressScope, Cidr, Host};
+use crate::base::units::{AddressScope, Cidr, Host, HostPort};
 use crate::fleet::{Contact, Fleet, FleetAgent, FleetTarget};
 use crate::model::Name;
 
@@ -137,10 +137,14 @@ impl Placement {
 
 /// Returns the scope of the target's address, or `None` if it depends on how a name resolves.
 pub(super) fn written_scope(target: &FleetTarget) -> Option<AddressScope> {
-    if target.address.is_loopback() {
+    scope_of(&target.address)
+}
+
+pub(super) fn scope_of(address: &HostPort) -> Option<AddressScope> {
+    if address.is_loopback() {
         return Some(AddressScope::Own);
     }
-    Some(AddressScope::classify(target.address.literal()?.ip(), |_| false))
+    Some(AddressScope::classify(address.literal()?.ip(), |_| false))
 }
 
 /// The [`Placement`] of each address, as the fleet file writes it.
@@ -164,6 +168,8 @@ pub struct Placements {
     pub(super) anchored_elsewhere: HashSet<String>,
     /// The agents that are only placeholders, because their keys were revoked.
     pub(super) revoked: Vec<Name>,
+    /// The groups without agents in which a private address has answered.
+    pub(super) answered_groups: BTreeSet<Name>,
 }
 
 pub(super) fn key_of(target: &FleetTarget) -> String {
@@ -332,7 +338,7 @@ pub(super) fn add_name(names: &mut Vec<Name>, name: &Name) {
 
 /// One entry of the saved list. An entry without an address marks the list as written by a release
 /// that has these rules, and has the manager's `lans`, and the agents in them as `holders`. It
-/// also has the placement of the manager's `host`, and the `revoked` agents.
+/// also has the placement of the manager's `host`, the `revoked` agents and the `answered_groups`.
 #[derive(Default)]
 struct Saved {
     address: String,
@@ -343,23 +349,25 @@ struct Saved {
     lans: Vec<Cidr>,
     host: Option<Placement>,
     revoked: Vec<Name>,
+    answered_groups: Vec<Name>,
 }
 
 object_fields!(Saved: address, agents or Vec::<Name>::new(), stage, placement as inline, lans or Vec::<Cidr>::new(), host,
-    revoked or Vec::<Name>::new());
+    revoked or Vec::<Name>::new(), answered_groups or Vec::<Name>::new());
 
 impl Field for Placements {
     fn read(value: &Value<'_>) -> Result<Placements, String> {
         let mut placements = Placements::default();
-        for Saved { address, agents, stage, placement, lans, host, revoked } in
-            Vec::<Saved>::read(value)?
-        {
+        for saved in Vec::<Saved>::read(value)? {
+            let Saved { address, agents, stage, placement, lans, host, revoked, answered_groups } =
+                saved;
             let placement = match stage {
                 _ if address.is_empty() => {
                     placements.is_current = stage.is_some();
                     placements.home = Placement::in_lan(placement.holders);
                     placements.lans = lans;
                     placements.revoked = revoked;
+                    placements.answered_groups = answered_groups.into_iter().collect();
                     placements.host = Placement { stage: Stage::Home, ..host.unwrap_or_default() };
                     continue;
                 }
@@ -385,6 +393,7 @@ impl Field for Placements {
             lans: self.lans.clone(),
             host: Some(self.host.clone()),
             revoked: self.revoked.clone(),
+            answered_groups: self.answered_groups.iter().cloned().collect(),
             ..Saved::default()
         });
         json::array(out, addresses.chain(marker), |out, saved| saved.write(out));

@@ -37,6 +37,8 @@ struct Play {
     /// The latest letter of each agent. See [`Play::see`].
     outcomes: HashMap<&'static str, char>,
     lans: Vec<Cidr>,
+    /// The log's lines about the latest edit.
+    logged: Vec<String>,
 }
 
 impl Play {
@@ -52,7 +54,22 @@ impl Play {
         let mut fleet = parse(&format!(r#"{{{AGENTS}, "targets": [{target}]}}"#));
         let placements = Placements::default();
         fleet.assign(Some(&placements));
-        Play { fleet, placements, locations, outcomes: HashMap::new(), lans: Vec::new() }
+        Play {
+            fleet,
+            placements,
+            locations,
+            outcomes: HashMap::new(),
+            lans: Vec::new(),
+            logged: Vec::new(),
+        }
+    }
+
+    /// Like [`Play::new`], but another of the florist's devices has answered, so that none waits.
+    fn with_label(target: &str) -> Play {
+        let mut play = Play::new(target);
+        play.placements.answered_groups.insert("florist".parse().unwrap());
+        play.fleet.assign(Some(&play.placements));
+        play
     }
 
     /// Puts the manager into the LAN of [`NAS`], and returns who probes before any further result.
@@ -84,7 +101,9 @@ impl Play {
             self.placements.learn(&self.fleet, &|target, agent| self.sighting(target, agent));
         // Every step also survives a restart.
         let saved = Placements::read(&json::parse(self.placements.json().as_bytes()).unwrap());
-        assert_eq!(saved.unwrap().by_address, self.placements.by_address);
+        let saved = saved.unwrap();
+        assert_eq!(saved.by_address, self.placements.by_address);
+        assert!(!saved.is_current || saved.answered_groups == self.placements.answered_groups);
         self.fleet.assign(Some(&self.placements));
         probers(&self.fleet)
     }
@@ -125,11 +144,14 @@ impl Play {
     fn edit(&mut self, targets: &str) -> String {
         self.fleet.update_catalogue(self.fleet.catalogue.stamp().offset_by(1));
         let mut next = Play::new(targets).fleet;
+        next.assign(None);
+        next.groups.clone_from(&self.fleet.groups);
         next.catalogue = self.fleet.catalogue.clone();
         let mut placements = self.placements.clone();
         placements.keep_found(&self.fleet, &next, &|target, agent| self.sighting(target, agent));
         self.placements = placements;
         next.assign(Some(&self.placements));
+        self.logged = next.withdrawals(&self.placements);
         next.update_catalogue(next.catalogue.stamp().offset_by(1));
         self.fleet = next;
         probers(&self.fleet)
@@ -543,7 +565,7 @@ const UNGROUPED: &str = "attic cabin porch local";
 fn an_agent_in_a_group_never_tries_another_groups_private_address() {
     for address in ["192.168.1.10:445", "[fd00::1]:445", "nas:445", "nas.lan:445", "localhost:445"]
     {
-        let mut play = Play::new(&nas_at(address, IN_FLORIST));
+        let mut play = Play::with_label(&nas_at(address, IN_FLORIST));
         assert!(!probers(&play.fleet).contains("shop"), "{address}");
         play.see("xxx+x");
         assert_eq!(play.see("xxx+x"), UNGROUPED, "{address}");
@@ -592,7 +614,7 @@ fn a_private_address_stays_with_the_agent_that_has_found_it() {
             (nas(&query("appid=12345678")), "local"),
             (nas(&query("token=a")), "local"),
             // Another group's device may have the same address.
-            (format!("{renamed}, {plain}"), "local"),
+            (format!("{renamed}, {plain}"), if address.contains("example") { "local" } else { "" }),
         ] {
             let mut play = Play::new(&plain);
             play.see("xxx.x");
@@ -607,7 +629,7 @@ fn a_private_address_stays_with_the_agent_that_has_found_it() {
 
 #[test]
 fn a_device_that_leaves_its_sites_group_stays_there_only_if_it_has_answered() {
-    for (outcomes, expected) in [("...+.", "shop"), ("...x.", "attic cabin porch local?")] {
+    for (outcomes, expected) in [("...+.", "shop"), ("...x.", "")] {
         let mut play = Play::new(&nas_at("192.168.1.10:445", r#""group": "shop""#));
         play.see(outcomes);
         assert_eq!(play.edit(&nas_at("192.168.1.10:445", IN_FLORIST)), expected);
@@ -858,5 +880,217 @@ fn a_revoked_agent_counts_only_for_a_target_without_another() {
         let before = probers(&play.fleet);
         assert_eq!(play.see(outcomes), expected, "{keys}");
         assert_eq!(play.see("ppppp"), before, "{keys}");
+    }
+}
+
+const IN_BANK: &str = r#""group": "bank""#;
+const LOGIN_IN_BANK: &str = r#""group": "bank", "script": {"preset": "http", "user": "me"}"#;
+
+#[test]
+fn a_new_device_waits_if_its_group_may_be_another_site() {
+    let label = r#"{"name": "g"}"#;
+    let customer = r#"{"name": "g", "token_file": "t"}"#;
+    let device = r#""address": "192.168.1.10:80""#;
+    for (groups, keys, is_waiting) in [
+        (customer, device, true),
+        (customer, r#""address": "http://me:pw@192.168.1.10/""#, true),
+        (customer, r#""address": "ping://100.64.0.1""#, true),
+        (customer, r#""address": "[fd00::1]:80""#, true),
+        (customer, r#""address": "xray.lan:80""#, true),
+        (customer, r#""address": "203.0.113.1:80""#, false),
+        (customer, r#""address": "www.example.org:80""#, false),
+        (customer, r#""address": "localhost:80""#, false),
+        (customer, r#""address": "[::1]:80""#, false),
+        (customer, r#""heartbeat": "1d""#, false),
+        (customer, r#""address": "192.168.1.10:80", "agents": ["local"]"#, false),
+        (r#"{"name": "g", "token_file": "t", "agents": ["local"]}"#, device, false),
+        (r#"{"name": "mum", "agents": ["pi"]}"#, device, true),
+        (r#"{"name": "home", "agents": ["local"]}"#, device, false),
+        (r#"{"name": "bank", "token_file": "t"}"#, device, false),
+        (label, device, false),
+    ] {
+        for local in [true, false] {
+            let mut fleet = parse(&format!(
+                r#"{{"local": {local}, "agents": [{{"name": "pi", "dials_in": true}}],
+                    "groups": [{groups}], "targets": [{{"name": "t", "group": "g", {keys}}}]}}"#
+            ));
+            fleet.assign(Some(&Placements::default()));
+            assert_eq!(fleet.targets[0].is_waiting(), is_waiting, "{groups} {keys}");
+            assert_eq!(probers(&fleet).is_empty(), is_waiting, "{groups} {keys}");
+        }
+    }
+}
+
+#[test]
+fn a_waiting_device_is_explained_once_and_left_alone() {
+    for keys in [IN_BANK, LOGIN_IN_BANK] {
+        // The provider's own device has the same address, and answers.
+        let mut play = Play::new(NAS);
+        play.see("x+x.x");
+        let xray = nas_at("192.168.1.10:445", keys).replacen("nas", "xray", 1);
+        for logged_count in [1, 0] {
+            assert_eq!(play.edit(&format!("{xray}, {NAS}")), "");
+            assert_eq!(play.logged.len(), logged_count);
+            assert_eq!(play.see("+++++"), "");
+        }
+        let sighting = |target: &FleetTarget, agent: &Name| play.sighting(target, agent);
+        let retried = play.placements.held_elsewhere(&play.fleet, &sighting);
+        assert_eq!(retried, [&play.fleet.targets[1]]);
+        assert_eq!(play.fleet.unprobed_warning(), None);
+        for part in ["xray: not measured", "invite NAME --group bank", "set xray agents=local"] {
+            assert!(play.warnings().contains(part), "{}", play.warnings());
+        }
+    }
+}
+
+#[test]
+fn a_new_device_does_not_wait_once_another_in_its_group_has_answered() {
+    let new = nas_at("192.168.1.11:80", IN_BANK).replacen("nas", "new", 1);
+    for (old, outcomes, is_waiting) in [
+        (nas_at("192.168.1.10:80", IN_BANK), "+xx.+", false),
+        (nas_at("192.168.1.10:80", IN_BANK), "xxx.x", true),
+        (nas_at("192.168.1.10:80", LOGIN_IN_BANK), "....+", false),
+        (nas_at("192.168.1.10:80", r#""group": "bank", "agents": ["local"]"#), "....+", false),
+        (nas_at("192.168.1.10:80", IN_FLORIST), "+xx.+", true),
+        (nas_at("203.0.113.1:80", IN_BANK), "ppp.p", true),
+        (nas_at("127.0.0.1:80", IN_BANK), "+++.+", true),
+    ] {
+        let mut play = Play::upgraded(&old, "[]");
+        play.see(outcomes);
+        play.see("xxxxx");
+        assert_eq!(play.edit(&format!("{new}, {old}")).is_empty(), is_waiting, "{old} {outcomes}");
+    }
+}
+
+#[test]
+fn choosing_the_agent_of_one_waiting_device_releases_no_other() {
+    let xray = nas_at("192.168.1.11:80", LOGIN_IN_BANK).replacen("nas", "xray", 1);
+    let mut play = Play::new(&format!("{xray}, {}", nas_at("192.168.1.10:80", IN_BANK)));
+    play.see(".....");
+    let hosted = nas_at("192.168.1.10:80", r#""group": "bank", "agents": ["local"]"#);
+    play.edit(&format!("{xray}, {hosted}"));
+    assert_eq!(play.see("....+"), "");
+
+    // It may only have been in the wrong group.
+    let mut play = Play::new(&format!("{}, {hosted}", xray.replace("bank", "bnak")));
+    assert_eq!(play.see("....+"), "");
+    assert_eq!(play.edit(&format!("{xray}, {hosted}")), "local");
+}
+
+#[test]
+fn a_device_that_is_probed_already_does_not_start_to_wait() {
+    for keys in [IN_BANK, LOGIN_IN_BANK] {
+        let nas = nas_at("192.168.1.10:80", keys);
+        for (edits, is_waiting) in [
+            (vec![nas.clone()], false),
+            (vec![nas.replacen("nas", "files", 1)], false),
+            (vec![nas_at("192.168.1.11:80", keys)], false),
+            (vec![nas.replace("bank", "florist")], false),
+            (vec![r#""www 203.0.113.1:80""#.to_string(), nas.clone()], false),
+            (vec![nas_at("192.168.1.11:80", keys).replace("bank", "florist")], true),
+            (vec![nas_at("203.0.113.1:80", keys), nas.clone()], true),
+            (vec![nas.replace("bank", "shop"), nas.clone()], true),
+        ] {
+            let mut play = Play::upgraded(&nas, "[]");
+            for targets in &edits {
+                play.see("xxxxx");
+                play.edit(targets);
+            }
+            assert_eq!(play.fleet.targets[0].is_waiting(), is_waiting, "{edits:?}");
+        }
+    }
+}
+
+fn with_path(address: &str, path: &str, keys: &str) -> String {
+    nas_at(address, &format!(r#""script": {{"preset": "http", "path": "{path}"}}, {keys}"#))
+}
+
+const NO_KEYS: &str = r#""tags": []"#;
+
+/// Returns a play in which the group `shop` has a token.
+fn customers_play(target: &str) -> Play {
+    let mut play = Play::new(target);
+    play.fleet.groups[0].token_file = Some("shop.token".to_string());
+    play.fleet.assign(Some(&play.placements));
+    play
+}
+
+#[test]
+fn a_customers_agent_gets_no_path_from_outside_its_group() {
+    for (path, keys, expected) in [
+        ("/", NO_KEYS, ALL),
+        ("/my-topic/json", NO_KEYS, UNGROUPED),
+        ("/?k=1", NO_KEYS, UNGROUPED),
+        ("/portal", IN_FLORIST, UNGROUPED),
+        ("/orders", r#""group": "shop""#, "shop"),
+        ("/erp", r#""agents": ["shop"]"#, "shop"),
+    ] {
+        let target = with_path("203.0.113.1:80", path, keys);
+        let mut play = customers_play(&target);
+        assert_eq!(probers(&play.fleet), expected, "{target}");
+        let reason = play.fleet.describe_probers(&play.fleet.targets[0], &play.placements);
+        assert_eq!(reason.contains("path or query"), expected == UNGROUPED, "{reason}");
+        assert!(probers(&Play::new(&target).fleet).contains("shop"), "{target}");
+
+        play.fleet.agents[3].anchors.push(play.fleet.targets[0].name.clone());
+        assert!(play.see(".....").contains("shop"), "{target}");
+    }
+}
+
+#[test]
+fn a_customers_agent_gets_a_path_at_a_private_address_only_if_it_has_found_that() {
+    let page = with_path("192.168.1.10:445", "/status", NO_KEYS).replacen("nas", "page", 1);
+    let mut play = customers_play(NAS);
+    play.see("xxx.x");
+    assert_eq!(play.see("xxx+x"), "shop");
+    assert_eq!(play.edit(&format!("{page}, {NAS}")), "shop");
+
+    let mut play = customers_play(&page);
+    play.see("xxx.x");
+    assert_eq!(play.see("xxx+x"), UNGROUPED);
+
+    // The agent is being prepared in the manager's LAN.
+    let mut play = customers_play(&page);
+    play.locations.insert("shop", Location::Home);
+    play.enter_lan();
+    assert_eq!(play.see("+xx++"), "attic local");
+}
+
+#[test]
+fn each_target_that_loses_a_customers_agent_is_logged_once() {
+    let names = Vec::from_iter((100..500).map(|number| format!("page{number}")));
+    let page = |name: &String| with_path("203.0.113.1:80", "/p", NO_KEYS).replacen("nas", name, 1);
+    let targets = names.iter().map(page).collect::<Vec<_>>().join(", ") + r#", "www h.org:80""#;
+    let mut play = Play::new(&targets);
+    play.see(".....");
+    play.fleet.groups[0].token_file = Some("shop.token".to_string());
+    play.edit(&targets);
+    assert!(play.logged.iter().all(|line| line.len() < 2_000 && line.contains("token (shop)")));
+    let logged = play.logged.iter().flat_map(|line| line.split(':').next().unwrap().split(", "));
+    assert_eq!(Vec::from_iter(logged), names);
+
+    play.edit(&format!("{targets}, {}", page(&"new".to_string())));
+    assert_eq!(play.logged, [""; 0]);
+}
+
+#[test]
+fn targets_get_the_same_agents_together_as_alone() {
+    let mut targets = Vec::new();
+    for address in ["203.0.113.1:80", "192.168.1.10:80", "127.0.0.1:80", "h:80", "h.org:80"] {
+        for path in ["/", "/p", "/?appid=12345678", "/?token=a"] {
+            for keys in [NO_KEYS, IN_FLORIST, IN_BANK, r#""group": "florist", "down_when": "any""#]
+            {
+                let name = format!("t{}", targets.len());
+                targets.push(with_path(address, path, keys).replacen("nas", &name, 1));
+            }
+        }
+    }
+    let mut fleet = customers_play(&targets.join(", ")).fleet;
+    fleet.agents[3].anchors.push(fleet.targets[12].name.clone());
+    fleet.assign(None);
+    let roster = Roster::of(&fleet);
+    for target in &fleet.targets {
+        let alone = roster.assignment(target, None);
+        assert_eq!(target.derived.assignment.as_deref(), alone.as_ref(), "{}", target.name);
     }
 }

@@ -43,6 +43,24 @@ pub(super) struct Identities<'c> {
     pub merges: Vec<(TargetId, TargetId)>,
 }
 
+/// What the catalogue last recorded about a target.
+#[derive(Clone, Copy)]
+pub struct PreviousState<'c> {
+    pub address: &'c HostPort,
+    pub group: Option<&'c Name>,
+    /// `None` means all agents.
+    pub agents: Option<&'c [Name]>,
+    /// Whether the manager had chosen the agents.
+    pub is_derived: bool,
+}
+
+impl PreviousState<'_> {
+    /// Returns whether the target was waiting for an agent in its group.
+    pub fn was_waiting(&self) -> bool {
+        self.is_derived && self.agents.is_some_and(<[Name]>::is_empty)
+    }
+}
+
 impl<'c> Identities<'c> {
     /// Records that the target at `index` in the fleet file is the same target as `known`, which is
     /// from the fleet's history. Does nothing if either one has already been matched.
@@ -271,6 +289,20 @@ impl Catalogue {
         let last = known.latest();
         let first_agent = self.final_agents(last).and_then(<[Name]>::first);
         (&last.state.address, first_agent.filter(|_| !last.state.traits.is_derived))
+    }
+
+    /// Returns the latest record of each target of `fleet`, or `None` for those that are new.
+    pub fn previous_states(&self, fleet: &Fleet) -> Vec<Option<PreviousState<'_>>> {
+        let latest = self.identify(fleet).known.into_iter().map(|known| {
+            let version = known?.latest();
+            Some(PreviousState {
+                address: &version.state.address,
+                group: version.group.as_ref(),
+                agents: self.final_agents(version),
+                is_derived: version.state.traits.is_derived,
+            })
+        });
+        latest.collect()
     }
 
     /// Returns the agents that were probing `target` when the catalogue was last updated, or `None`

@@ -45,6 +45,7 @@ use windows::ListedWindow;
 
 pub use build::former_name;
 pub use entry::TargetId;
+pub use identify::PreviousState;
 pub use matcher::{AgentNames, Match, Matcher, Probing};
 pub use revisions::{LaterEdits, RevisionKind};
 pub use target::CatalogueTarget;

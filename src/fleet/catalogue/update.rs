@@ -407,7 +407,8 @@ pub(super) fn traits_of(target: &FleetTarget, id_of: impl Fn(&Name) -> Option<Ta
     let agents = target.assigned_agents();
     let inherits_agents =
         target.agents.is_none() && agents == target.derived.group_agents.as_deref();
-    let assignment = target.derived.assignment.as_ref().filter(|_| target.probers().is_none());
+    let is_chosen = target.probers().is_none() || target.is_waiting();
+    let assignment = target.derived.assignment.as_ref().filter(|_| is_chosen);
     Traits {
         group: target.group.clone(),
         agents: if inherits_agents { None } else { agents.map(<[Name]>::to_vec) },

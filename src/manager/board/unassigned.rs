@@ -16,10 +16,11 @@ use crate::model::{Name, Wall};
 /// How long a target may be without an agent before this is reported. The delay allows the fleet
 /// file to be edited in several steps.
 const EDIT_GRACE: Duration = Duration::from_mins(1);
-/// The delay before a target is reported as unassigned, if its agent has been invited but has not
-/// joined yet. This allows time to install the agent.
+/// The delay before a target is reported as unassigned, if it is waiting for an agent. This allows
+/// time to install one.
 const JOIN_GRACE: Duration = Duration::from_hours(1);
 const NOT_JOINED: &str = "the invited agent has not joined";
+const NONE_IN_GROUP: &str = "the group has no agent yet";
 
 #[derive(Debug)]
 pub struct UnassignedTarget {
@@ -28,21 +29,20 @@ pub struct UnassignedTarget {
     /// When the target was added or lost its last agent, or when the manager started if that is
     /// later.
     pub since: Wall,
-    /// Whether the target is assigned to an invited agent that has not joined yet.
-    awaits_invited_agent: bool,
+    /// Why the target is waiting for an agent, if it is.
+    waiting_reason: Option<&'static str>,
     pub has_alerts_off: bool,
     pub is_muted: bool,
 }
 
-times!(UnassignedTarget: since; name, group, awaits_invited_agent, has_alerts_off, is_muted);
+times!(UnassignedTarget: since; name, group, waiting_reason, has_alerts_off, is_muted);
 
 impl UnassignedTarget {
     /// Returns why no agent probes the target, and when that is to be reported.
     pub fn reason_and_due_time(&self) -> (&'static str, Wall) {
-        if self.awaits_invited_agent {
-            (NOT_JOINED, self.since.after(JOIN_GRACE))
-        } else {
-            (Blindness::Unassigned.description(), self.since.after(EDIT_GRACE))
+        match self.waiting_reason {
+            Some(reason) => (reason, self.since.after(JOIN_GRACE)),
+            None => (Blindness::Unassigned.description(), self.since.after(EDIT_GRACE)),
         }
     }
 }
@@ -60,14 +60,17 @@ impl Unassigned {
             self.0.drain(..).map(|target| (target.name, target.since)).collect();
         let active = fleet.targets.iter().filter(|target| !target.paused);
         for target in active.filter(|target| layout.target_index(&target.name).is_none()) {
+            let is_invited = fleet.invited.iter().any(|agent| target.probed_by(&agent.name));
+            let waiting_reason = if target.is_waiting() {
+                Some(NONE_IN_GROUP)
+            } else {
+                is_invited.then_some(NOT_JOINED)
+            };
             self.0.push(UnassignedTarget {
                 name: target.name.clone(),
                 group: target.group.clone(),
                 since: unassigned_since.get(&target.name).copied().unwrap_or(now),
-                awaits_invited_agent: fleet
-                    .invited
-                    .iter()
-                    .any(|agent| target.probed_by(&agent.name)),
+                waiting_reason,
                 has_alerts_off: target.has_alerts_off,
                 is_muted: false,
             });

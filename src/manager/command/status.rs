@@ -306,6 +306,13 @@ fn selected_status(
     if note.is_empty() {
         note.extend(other_devices_note(core, selector));
     }
+    // No agent has a row for these targets, so the tables lack them.
+    let selection = silences::select_part(&[selector.to_string()], &fleet)?;
+    let waiting =
+        fleet.targets.iter().filter(|it| it.is_waiting() && selection.has_target(&it.name));
+    for warning in core.placement_warnings(&Vec::from_iter(waiting.cloned())) {
+        note += &format!("{warning}\n");
+    }
     let separator = if note.is_empty() { "" } else { "\n" };
     Ok(tables(&snapshot, &[], &[], columns) + separator + &note)
 }

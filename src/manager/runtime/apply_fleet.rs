@@ -65,7 +65,7 @@ impl Core {
         path: Option<&Path>,
     ) -> Result<()> {
         fleet.set_invited(|agent| invitations::is_invited(self.data(), agent));
-        self.assign_targets(&mut fleet);
+        let withdrawals = self.assign_targets(&mut fleet);
         fleet.update_catalogue(self.now());
         let links = self.links_for(&fleet)?;
 
@@ -79,6 +79,7 @@ impl Core {
         self.set_fleet(fleet);
         let fleet = self.fleet();
         self.configure_workers(&fleet, &links);
+        withdrawals.into_iter().for_each(|line| self.notice(line));
         self.evaluate_now(&evaluation);
         Ok(())
     }

@@ -49,8 +49,8 @@ impl Places {
 }
 
 impl Core {
-    /// Assigns the targets of a fleet that is about to be applied.
-    pub(super) fn assign_targets(&self, fleet: &mut Fleet) {
+    /// Assigns the targets of a fleet that is about to be applied, and returns what to log once it is.
+    pub(super) fn assign_targets(&self, fleet: &mut Fleet) -> Vec<String> {
         let current = self.fleet();
         let mut places = lock(&self.places);
         let sighting =
@@ -66,6 +66,7 @@ impl Core {
         places.is_unsaved |= places.placements.locate_host(fleet, &|_| None);
         places.learned_from = None;
         fleet.assign(Some(&places.placements));
+        fleet.withdrawals(&places.placements)
     }
 
     /// Learns from new results and connections, and reassigns targets if necessary.

@@ -147,17 +147,19 @@ fn an_edit_says_which_agents_it_leaves_out_and_how_to_name_them() {
     for (line, is_left_out) in [
         ("add web2=http://a.example.org/?appid=12345678", true),
         ("add web2=http://a.example.org/ --set path=/?12345678", true),
-        ("add web2=10.0.0.7:80 --group florist", true),
         ("set web group=florist", true),
         ("add web2=http://a.example.org/?format=json", false),
         ("add web2=http://a.example.org/?token=1 --group bakery", false),
         ("add web2=203.0.113.7:80 --group florist", false),
+        ("add web2=10.0.0.7:80 --group florist", false),
         ("set web title=Web", false),
     ] {
         write_public(&path);
         let (is_saved, said) = manager(&path, &line.split(' ').collect::<Vec<_>>());
         assert!(is_saved && !said.contains("warning"), "{line}: {said}");
         assert_eq!(said.contains(" agents=shop"), is_left_out, "{line}: {said}");
+        let is_waiting = line.contains("10.0.0.7");
+        assert_eq!(said.contains("web2: not measured"), is_waiting, "{line}: {said}");
     }
 }
 

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use super::*;
 use crate::base::json::{self, Field};
+use crate::fleet::{FleetGroup, Placements};
 use crate::manager::alerts::receiver::{Receiver, ReceiverState};
 use crate::manager::silences::Silences;
 use crate::model::alert::{AlertEvent, Notification, Subject};
@@ -293,6 +294,21 @@ fn a_target_waits_an_hour_for_an_invited_agent() {
     let mut scene = Scene::new(play, "");
     scene.run(0..3_700, &[("a", "+")]);
     assert_eq!(scene.told(), ["3600 web cannot be checked: the invited agent has not joined"]);
+}
+
+#[test]
+fn a_new_device_waits_an_hour_for_an_agent_in_its_group() {
+    let mut play = Play::new(&["a"], &["db", "web"], MAJORITY);
+    let group =
+        FleetGroup { name: name("shop"), token_file: Some("t".into()), ..FleetGroup::default() };
+    play.fleet.groups.push(group);
+    play.fleet.targets[1].group = Some(name("shop"));
+    play.fleet.targets[1].address = "192.168.1.10:80".parse().unwrap();
+    play.fleet.assign(Some(&Placements::default()));
+    play.show(0);
+    let mut scene = Scene::new(play, "");
+    scene.run(0..3_700, &[("a", "+")]);
+    assert_eq!(scene.told(), ["3600 web cannot be checked: the group has no agent yet"]);
 }
 
 #[test]

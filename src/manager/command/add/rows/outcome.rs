@@ -208,7 +208,8 @@ impl AddOutcome {
         let first_new = fleet.targets.len() - self.added.len();
         let added = &fleet.targets[first_new..];
         self.warnings.clear();
-        if !added.is_empty() && fleet.has_separate_agents() {
+        let has_separate_agents = fleet.has_separate_agents();
+        if added.iter().any(|target| has_separate_agents || target.group.is_some()) {
             let is_obvious = hint::IS_IN_MENU.get() && fleet.is_single_site();
             let mut fleet = fleet.clone();
             fleet.targets.drain(..first_new);
@@ -219,9 +220,13 @@ impl AddOutcome {
             self.warnings = if is_obvious {
                 fleet.exclusions_since(&Fleet::default(), placements)
             } else {
-                fleet.describe_all(fleet.targets.iter(), placements)
+                let notable =
+                    fleet.targets.iter().filter(|it| has_separate_agents || it.is_waiting());
+                fleet.describe_all(notable, placements)
             };
-            self.site_hints = site_hints(&fleet, placements, self.is_dry_run);
+            if has_separate_agents {
+                self.site_hints = site_hints(&fleet, placements, self.is_dry_run);
+            }
         }
         // `--set` may have chosen other agents.
         let local = added.iter().filter(|it| self.local.contains(&it.name) && names_built_in(it));

@@ -217,10 +217,9 @@ fn sites_may_have_devices_with_one_name_and_address() {
     let text = r#"{"agents":[{"name":"pi","dials_in":true}],"groups":[{"name":"c3","agents":["pi"]},{"name":"c7","agents":["pi"]}]}"#;
     let mut fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
     let by_group = "probed by pi, because its group";
-    let without_site = "\nc8-nas: probed by local, because a group's private address isn't tried by the \
-         agents of other groups (pi); if the device is in the network of pi, run: tcpmon-manager set c8-nas agents=pi\n\
-         to probe only from one site (c3, c7), use --group SITE, or run: tcpmon-manager set c8-nas group=SITE\n\
-         if c8 is a site of its own, give it an agent now: tcpmon-manager invite NAME --group c8";
+    let without_site = "\nc8-nas: not measured until the group c8 has an agent, because a private address is a \
+         different device in each network; to give it one, run: tcpmon-manager invite NAME --group c8; \
+         if the device is in the network of the manager, run: tcpmon-manager set c8-nas agents=local";
     let new = |name: &str, group: &str| {
         format!("1 added, 0 already present\nnew:\n  {name}  192.168.1.10:445  group={group}")
     };
