@@ -436,6 +436,11 @@ impl Fleet {
         agent.key_file.as_deref().or(self.defaults.key_file.as_deref())
     }
 
+    /// Returns whether `target` is assigned to any active agent.
+    pub(crate) fn is_probed(&self, target: &FleetTarget) -> bool {
+        self.agents.iter().any(|agent| target.probed_by(&agent.name))
+    }
+
     /// Returns a warning if the fleet has targets but no agent to probe them.
     pub(crate) fn no_agent_warning(&self) -> Option<String> {
         let is_unprobed = self.agents.is_empty() && !self.targets.is_empty();
@@ -450,10 +455,8 @@ impl Fleet {
         if self.agents.is_empty() {
             return self.no_agent_warning();
         }
-        let is_probed =
-            |it: &FleetTarget| self.agents.iter().any(|agent| it.probed_by(&agent.name));
         let active = self.targets.iter().filter(|target| !target.paused && !target.is_waiting());
-        let unprobed = active.filter(|target| !is_probed(target));
+        let unprobed = active.filter(|target| !self.is_probed(target));
         let names = list_if_any(unprobed.map(|target| &target.name), NAMED_MAX)?;
         Some(format!("there is no agent to probe {names}"))
     }

@@ -1,12 +1,14 @@
 //! Explains who probes a target and why, and warns where the user should choose.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::iter::once;
 
 use super::placement::{Placement, Placements, Stage, written_scope};
+use super::waiting::group_without_agents;
 use super::{BUILT_IN_ONLY, Candidate, Outcome, Roster, Rule, Sighting};
 use crate::base::hint;
 use crate::base::secret::Secrecy;
-use crate::base::text::{format_list, limit_lines, list_if_any};
+use crate::base::text::{Join, format_list, limit_lines, list_if_any};
 use crate::base::units::AddressScope;
 use crate::fleet::{BUILT_IN, Fleet, FleetTarget};
 use crate::model::Name;
@@ -19,23 +21,25 @@ const LOGGED_NAMES_BYTES_MAX: usize = 1_400;
 const HOW_TO_CHOOSE: &str = "to choose, set the target's \"agents\"";
 
 /// A sentence about a target, and the agents that would have to be named in order to probe it.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Explanation {
     text: String,
     left_out: Vec<Name>,
+    /// The agents that would have to be named too, in order to go on probing it.
+    current: Vec<Name>,
     /// Whether the address means another device in each network.
     is_local: bool,
 }
 
 impl Explanation {
     /// Explains why a target waits for an agent in its `group`.
-    fn of_waiting(group: &Name) -> Explanation {
-        let invite = hint::manager(&format!("invite NAME --group {group}"));
+    fn of_waiting(group: &Name, fleet: &Fleet) -> Explanation {
+        let invite = fleet.invite_command(group);
         let text = format!(
             "{NOT_MEASURED} until the group {group} has an agent, because a private address is a \
              different device in each network; to give it one, run: {invite}"
         );
-        Explanation { text, left_out: BUILT_IN_ONLY.to_vec(), is_local: true }
+        Explanation { text, left_out: BUILT_IN_ONLY.to_vec(), current: Vec::new(), is_local: true }
     }
 
     /// Returns the text, followed by the command that gives one of `targets` to such an agent.
@@ -46,7 +50,8 @@ impl Explanation {
             _ => ("one of them", "AGENT"),
         };
         let target = if let [target] = targets { target } else { "NAME" };
-        let command = hint::manager(&format!("set {target} agents={agent}"));
+        let agents = once(agent).chain(self.current.iter().map(Name::as_str)).join(",");
+        let command = hint::manager(&format!("set {target} agents={agents}"));
         if self.is_local {
             let who = if who == BUILT_IN { "the manager" } else { who };
             format!("{}; if the device is in the network of {who}, run: {command}", self.text)
@@ -146,6 +151,36 @@ impl Fleet {
         summarise(targets.map(|target| (&target.name, roster.explain(target, placements))))
     }
 
+    /// Returns a line for each group without agents whose devices among `targets` are probed in the
+    /// manager's network. The user may have meant the group to be another site.
+    pub(crate) fn describe_devices_at_home<'t>(
+        &self,
+        targets: impl Iterator<Item = &'t FleetTarget>,
+        placements: &Placements,
+    ) -> Vec<String> {
+        let is_manager_alone = !self.has_separate_agents();
+        let mut explanations = Vec::new();
+        for target in targets.filter(|target| target.agents.is_none() && !target.is_waiting()) {
+            let Some(group) = group_without_agents(target) else { continue };
+            if is_manager_alone || target.has_credentials() || placements.is_at_home(target) {
+                let text = format!(
+                    "probed in the manager's network, because the group {group} has no agent; if it \
+                     is another site, run: {}",
+                    self.invite_command(group)
+                );
+                explanations.push((&target.name, Explanation { text, ..Explanation::default() }));
+            }
+        }
+        summarise(explanations.into_iter())
+    }
+
+    /// Returns the command that gives `group` an agent, without replacing an existing one.
+    pub(crate) fn invite_command(&self, group: &Name) -> String {
+        let unused = format!("{group}-agent").parse().ok().filter(|name| !self.lists_agent(name));
+        let agent = unused.as_ref().map_or("NAME", Name::as_str);
+        hint::manager(&format!("invite {agent} --group {group}"))
+    }
+
     /// Returns lines about the agents that an edit of `before` leaves out. The edit must
     /// not have removed or reordered any targets.
     pub(crate) fn exclusions_since(&self, before: &Fleet, placements: &Placements) -> Vec<String> {
@@ -160,14 +195,14 @@ impl Fleet {
             let same_check = old.filter(|old| old.exchange == target.exchange);
             let old_class = same_check.map(|old| old_roster.class_of(old, placement));
             let classes = (roster.class_of(target, placement), old_class);
-            let agents: &Vec<Name> = by_classes.entry(classes).or_insert_with(|| {
+            let exclusion: &Option<Explanation> = by_classes.entry(classes).or_insert_with(|| {
                 let known = same_check.map(|old| old_roster.left_out(old, placement));
                 let known: HashSet<Name> = known.into_iter().flatten().collect();
                 let mut agents = roster.left_out(target, placement);
                 agents.retain(|agent| !known.contains(agent));
-                agents
+                roster.exclusion(target, placement, agents)
             });
-            let Some(mut exclusion) = roster.exclusion(target, agents.clone()) else { continue };
+            let Some(mut exclusion) = exclusion.clone() else { continue };
             // Only the manager has the catalogue and the results that let an agent keep a target.
             if old.is_some() && target.exchange.secrecy() < Secrecy::Likely {
                 if was_named && written_scope(target) != Some(AddressScope::Public) {
@@ -256,15 +291,21 @@ fn unanswered_warning(
     let is_refused = unanswered.iter().any(|seen| seen.is_refused);
     let finding = if is_refused { "refuses connections" } else { "has never answered" };
     let has_other_sites = fleet.all_agents().any(|agent| !target.probed_by(&agent.name));
-    (has_other_sites && !unanswered.is_empty() && !target.has_alerts_off).then(|| {
-        format!(
-            "{name}: {} {finding} in the manager's network; if the device is at another site, add \
-             it with --group SITE, or run: {}",
-            target.address.host,
-            hint::manager(&format!("set {} group=SITE", target.name)),
-            name = target.name
-        )
-    })
+    if !has_other_sites || unanswered.is_empty() || target.has_alerts_off {
+        return None;
+    }
+    let FleetTarget { name, address, .. } = target;
+    let remedy = match &target.group {
+        Some(group) => format!("give its group an agent: {}", fleet.invite_command(group)),
+        None => {
+            let command = hint::manager(&format!("set {name} group=SITE"));
+            format!("add it with --group SITE, or run: {command}")
+        }
+    };
+    Some(format!(
+        "{name}: {} {finding} in the manager's network; if the device is at another site, {remedy}",
+        address.host
+    ))
 }
 
 impl Roster<'_> {
@@ -301,7 +342,12 @@ impl Roster<'_> {
     }
 
     /// Says why the agents that are `left_out` don't get `target`, unless there are none.
-    fn exclusion(&self, target: &FleetTarget, left_out: Vec<Name>) -> Option<Explanation> {
+    fn exclusion(
+        &self,
+        target: &FleetTarget,
+        placement: Option<&Placement>,
+        mut left_out: Vec<Name>,
+    ) -> Option<Explanation> {
         let reason = if left_out.is_empty() {
             return None;
         } else if target.has_credentials() {
@@ -316,25 +362,35 @@ impl Roster<'_> {
             "a group's private address isn't tried by the agents of other groups"
         };
         let text = format!("{reason} ({})", format_list(&left_out, NAMED_MAX));
-        Some(Explanation { text, left_out, is_local: target.address.host.is_local() })
+        if target.address.host.is_local() {
+            return Some(Explanation { text, left_out, current: Vec::new(), is_local: true });
+        }
+        // One customer's check is never suggested for another's agent.
+        left_out.retain(|agent| !self.is_of_customer(target) || !self.grouped.contains(agent));
+        let current = match target.probers() {
+            Some(agents) => agents.to_vec(),
+            None => self.assignment(target, placement).unwrap_or_default().agents,
+        };
+        Some(Explanation { text, left_out, current, is_local: false })
     }
 
     /// Says who probes `target`, and why.
     fn explain(&self, target: &FleetTarget, placements: &Placements) -> Explanation {
         if let Some(group) = target.group.as_ref().filter(|_| target.is_waiting()) {
-            return Explanation::of_waiting(group);
+            return Explanation::of_waiting(group, self.fleet);
         }
         let placement = placements.of(target);
         let mut reasons = Vec::from_iter(fixed_reason(target));
         let left_out = self.left_out(target, placement);
+        let has_choice = self.candidates.len() > left_out.len() + 1;
+        let exclusion = self.exclusion(target, placement, left_out);
         if reasons.is_empty() {
-            let has_choice = self.candidates.len() > left_out.len() + 1;
             if has_choice || placement.is_some_and(|it| it.stage == Stage::Home) {
                 reasons.extend(placement.and_then(|placement| placement.describe(target)));
             }
             let anchored = self.agents_by_rule(target, placement, Rule::Anchor);
             reasons.extend(anchored.map(|agents| format!("it is an anchor of {agents}")));
-            reasons.extend(self.exclusion(target, left_out.clone()).map(|it| it.text));
+            reasons.extend(exclusion.as_ref().map(|it| it.text.clone()));
         }
         if reasons.is_empty() {
             reasons.push("it is not limited to certain agents".to_string());
@@ -347,7 +403,7 @@ impl Roster<'_> {
         };
         let who = if agents.is_empty() { "nobody".into() } else { format_list(&agents, NAMED_MAX) };
         let text = format!("probed by {who}, because {}", reasons.join(", and "));
-        Explanation { text, left_out, is_local: target.address.host.is_local() }
+        Explanation { text, ..exclusion.unwrap_or_default() }
     }
 
     /// Warns if a check succeeds from none of its agents, and is kept from others.
@@ -357,7 +413,7 @@ impl Roster<'_> {
         placement: Option<&Placement>,
         sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
     ) -> Option<String> {
-        let exclusion = self.exclusion(target, self.left_out(target, placement))?;
+        let exclusion = self.exclusion(target, placement, self.left_out(target, placement))?;
         let agents = target.assigned_agents()?.iter();
         let seen: Vec<Sighting> = agents.map(|agent| sighting(target, agent)).collect();
         let has_failed = seen.iter().any(|seen| seen.outcome >= Outcome::Unresolved);

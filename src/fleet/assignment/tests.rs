@@ -937,7 +937,9 @@ fn a_waiting_device_is_explained_once_and_left_alone() {
         let retried = play.placements.held_elsewhere(&play.fleet, &sighting);
         assert_eq!(retried, [&play.fleet.targets[1]]);
         assert_eq!(play.fleet.unprobed_warning(), None);
-        for part in ["xray: not measured", "invite NAME --group bank", "set xray agents=local"] {
+        for part in
+            ["xray: not measured", "invite bank-agent --group bank", "set xray agents=local"]
+        {
             assert!(play.warnings().contains(part), "{}", play.warnings());
         }
     }
@@ -1093,4 +1095,21 @@ fn targets_get_the_same_agents_together_as_alone() {
         let alone = roster.assignment(target, None);
         assert_eq!(target.derived.assignment.as_deref(), alone.as_ref(), "{}", target.name);
     }
+}
+
+#[test]
+fn a_remedy_keeps_the_other_agents_and_suggests_no_other_customer() {
+    for (keys, expected) in [(NO_KEYS, Some("shop,attic,cabin,porch,local")), (IN_BANK, None)] {
+        let play = customers_play(&with_path("203.0.113.1:80", "/p", keys));
+        let reason = play.fleet.describe_probers(&play.fleet.targets[0], &play.placements);
+        assert_eq!(reason.split_once("agents=").map(|(_, agents)| agents), expected, "{reason}");
+    }
+}
+
+#[test]
+fn a_grouped_device_that_never_answers_at_home_is_told_to_get_an_agent() {
+    let mut play = Play::upgraded(&nas_at("192.168.1.10:445", IN_BANK), "[]");
+    play.enter_lan();
+    play.see("x...x");
+    assert!(play.warnings().ends_with("invite bank-agent --group bank"), "{}", play.warnings());
 }

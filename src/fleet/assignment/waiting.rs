@@ -23,7 +23,7 @@ fn is_private(address: &HostPort) -> bool {
 }
 
 /// Returns the group of `target`, if that has no agents and the target is a device.
-fn group_without_agents(target: &FleetTarget) -> Option<&Name> {
+pub(super) fn group_without_agents(target: &FleetTarget) -> Option<&Name> {
     let group = target.group.as_ref().filter(|_| target.derived.group_agents.is_none())?;
     (is_private(&target.address) && !target.kind.is_heartbeat()).then_some(group)
 }

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
+use crate::base::text::list_if_any;
 use crate::base::units::{AddressScope, Host, HostPort};
 use crate::base::{hint, json};
 use crate::fleet::{BUILT_IN, Contact, Fleet, FleetAgent, KeyRule};
@@ -28,6 +29,8 @@ use crate::sys::{clock, container, terminal};
 
 /// What stands for the invitation in a command.
 const PLACEHOLDER: &str = "INVITATION";
+/// Maximum number of targets that a message lists by name.
+const NAMED_MAX: usize = 10;
 
 pub const INVITE: Program = Program {
     name: "tcpmon-manager invite",
@@ -130,8 +133,11 @@ fn join_command(invitation: &str) -> String {
 
 /// Adds an invited agent to the fleet file, and has the manager load it.
 fn add_invited_agent(data: &Path, path: &Path, name: &Name, group: Option<&Name>) -> Result<()> {
-    let (warning, _) = fleet_file::change(path, Some(data), KeyRule::Waived, |fleet| {
-        let warning = group.and_then(|group| fleet.new_group_warning(group));
+    let (warnings, _) = fleet_file::change(path, Some(data), KeyRule::Waived, |fleet| {
+        let mut warnings = Vec::from_iter(group.and_then(|group| fleet.new_group_warning(group)));
+        if let Some(group) = group.filter(|group| fleet.site_group(group).is_none()) {
+            warnings.extend(prepare_first_agent(fleet, name, group));
+        }
         match fleet.agents.iter_mut().find(|agent| agent.name == *name) {
             Some(agent) => agent.use_join_key(),
             None => fleet.agents.push(FleetAgent::new(name.clone(), Contact::DialsIn)),
@@ -139,14 +145,47 @@ fn add_invited_agent(data: &Path, path: &Path, name: &Name, group: Option<&Name>
         if let Some(group) = group {
             fleet.add_to_group(name, group);
         }
-        Ok(warning)
+        Ok(warnings)
     })?;
     control_client::send_request_or_fail(data, &[control_client::LOAD])?;
-    if let Some(warning) = warning {
+    for warning in warnings {
         // Scripts run the standard output as a command.
         let _ = writeln!(io::stderr(), "{warning}");
     }
     Ok(())
+}
+
+/// Keeps the heartbeats of `group` at the manager, because their URLs would stop working if its first
+/// `agent` took them over. Returns lines that say what happens to the group's targets.
+fn prepare_first_agent(fleet: &mut Fleet, agent: &Name, group: &Name) -> Vec<String> {
+    let is_new = !fleet.lists_agent(agent);
+    let mut heartbeats = Vec::new();
+    let mut others = Vec::new();
+    let members = fleet.targets.iter_mut().filter(|target| target.group.as_ref() == Some(group));
+    for target in members.filter(|target| target.agents.is_none()) {
+        if target.kind.is_heartbeat() {
+            target.agents = target.probers().map(<[Name]>::to_vec);
+            heartbeats.push(&target.name);
+        } else if is_new && !target.paused {
+            others.push(&target.name);
+        }
+    }
+
+    let mut lines = Vec::new();
+    if let Some(names) = list_if_any(others, NAMED_MAX) {
+        let command = hint::manager(&format!("set NAME agents={BUILT_IN}"));
+        lines.push(format!(
+            "{names}: not measured until {agent} has joined; to probe one from the manager instead, \
+             run: {command}"
+        ));
+    }
+    if let Some(names) = list_if_any(heartbeats, NAMED_MAX) {
+        let command = hint::manager("set NAME agents=");
+        lines.push(format!(
+            "{names}: the check-ins stay with the manager; for a new URL at {agent}, run: {command}"
+        ));
+    }
+    lines
 }
 
 /// Returns the command to run on the invited agent's host, with instructions on a terminal.
@@ -416,6 +455,20 @@ fn public_address(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_groups_first_agent_takes_over_its_probes_but_not_its_check_ins() {
+        let text =
+            br#"{"targets": ["www h:80", {"name": "till", "address": "h:81", "group": "shop"},
+            {"name": "job", "heartbeat": "1h", "group": "shop"}]}"#;
+        let mut fleet = crate::fleet::parse_fleet(text, KeyRule::Waived).unwrap();
+        let lines =
+            prepare_first_agent(&mut fleet, &"pi".parse().unwrap(), &"shop".parse().unwrap());
+        let agents = Vec::from_iter(fleet.targets.iter().map(|it| it.agents.clone()));
+        assert_eq!(agents, [None, None, Some(vec![BUILT_IN.parse().unwrap()])]);
+        assert!(lines[0].starts_with("till: not measured until pi has joined"), "{lines:?}");
+        assert!(lines[1].starts_with("job: the check-ins stay"), "{lines:?}");
+    }
     use crate::link::protocol::{Open, VERSION};
     use crate::manager::shared::ManagerOptions;
     use crate::model::key::Key;

@@ -364,14 +364,20 @@ fn hides_group(hidden: &[Pattern], group: &Name, fleet: &Fleet) -> bool {
     selects_group(hidden, group) || (targets.peek().is_some() && targets.all(|is_hidden| is_hidden))
 }
 
-/// Returns lines about the agents that an edit leaves out.
+/// Returns lines about the agents that an edit leaves out, and about the devices that it moves to a
+/// group without agents.
 fn exclusion_hints(editor: &FleetEditor<'_>, before: &Fleet, after: &Fleet) -> Vec<String> {
-    if !after.has_separate_agents() {
+    if after.is_single_site() && !after.has_separate_agents() {
         return Vec::new();
     }
     let mut after = after.clone();
     after.derive_targets();
-    after.exclusions_since(before, &editor.placements(&after))
+    let placements = editor.placements(&after);
+    let pairs = before.targets.iter().zip(&after.targets);
+    let grouped = pairs.filter(|(old, new)| old.group.is_none() && old.agents == new.agents);
+    let mut hints = after.exclusions_since(before, &placements);
+    hints.extend(after.describe_devices_at_home(grouped.map(|(_, new)| new), &placements));
+    hints
 }
 
 fn render(args: &Args, editor: &FleetEditor<'_>, edited: &Edited<SetOutcome>) -> String {

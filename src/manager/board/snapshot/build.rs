@@ -299,6 +299,12 @@ fn overall(board: &Board, target: TargetNo, perspective: Perspective, now: Wall)
     let loss_began_at =
         (is_lossy && perspective == Perspective::Screen).then(|| rows.loss_began_at(target));
     let since = match timeline.latest() {
+        Some((latest, since)) if latest == state && state.responds() => {
+            // A failure that a dependency has caused interrupts this time too.
+            let returned =
+                timeline.changes.array_windows().rfind(|[(_, it), _]| *it == State::Unreachable);
+            Some(returned.map_or(since, |[_, (at, _)]| since.max(*at)))
+        }
         Some((latest, since)) if latest == state => Some(since),
         _ => rows_in(state).filter_map(|row| rows[row].since(state, rows.timeline(row))).max(),
     };

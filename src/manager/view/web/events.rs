@@ -14,9 +14,10 @@ use crate::manager::board::MIN_DISCONNECTED_TIME;
 use crate::manager::history::sites::SiteReport;
 use crate::manager::view::locations::StateClass;
 use crate::model::Wall;
-use crate::model::alert::{Change, Condition, Subject};
+use crate::model::alert::{Change, Condition, EventKind, Subject};
 use crate::model::maintenance::Span;
 use crate::model::wording::{Status, describe_outage_length, leading_site};
+use crate::net::http::access::Grant;
 
 const EVENTS_MAX: usize = 6;
 /// Maximum number of different errors that a line names.
@@ -39,7 +40,8 @@ struct Ended<'v> {
 /// Formats the latest problems that have ended as list items, newest first. Each stands at the
 /// time when it happened, however late its results were delivered.
 pub fn recent(view: &View, sites: &[SiteReport]) -> Html {
-    let mut changes: Vec<&Change> = view.changes.iter().rev().collect();
+    let inherited = inherited_outages(view);
+    let mut changes: Vec<&Change> = view.changes.iter().rev().chain(&inherited).collect();
     changes.compact_sort_by_key(|change| Reverse(change.is.since));
 
     let mut listed: Vec<Ended<'_>> = Vec::new();
@@ -72,6 +74,34 @@ pub fn recent(view: &View, sites: &[SiteReport]) -> Html {
         }
     }
     listed.iter().take(EVENTS_MAX).map(|ended| item(view, ended)).collect()
+}
+
+/// Returns a change for each of a group's finished outages that only its dependency has an event for.
+/// The group's report lists these outages, and its page doesn't show that dependency.
+fn inherited_outages(view: &View) -> Vec<Change> {
+    let is_group = matches!(view.grant, Grant::Group(_));
+    if !is_group || !view.targets.iter().any(|target| view.has_dependencies(target)) {
+        return Vec::new();
+    }
+    let mut changes = Vec::new();
+    for outage in super::outages::recent(view, None).unwrap_or_default() {
+        let target = view.find(outage.target.as_str());
+        let is_dependant = target.is_some_and(|target| view.has_dependencies(target));
+        let Some(until) = outage.until.filter(|_| is_dependant) else { continue };
+        let span = Span { from: outage.from, until };
+        let subject = Subject::Target(outage.target);
+        let mut own = view.changes.iter().filter(|it| it.subject == subject);
+        if !own.any(|it| it.was.condition == Condition::Down && it.previous_span().overlaps(span)) {
+            changes.push(Change {
+                on: EventKind::Up,
+                subject,
+                was: Condition::Down.since(span.from),
+                is: Condition::Fine.since(until),
+                uncounted_ms: span.length_ms().saturating_sub(outage.ms),
+            });
+        }
+    }
+    changes
 }
 
 fn item(view: &View, ended: &Ended<'_>) -> Html {

@@ -10,19 +10,21 @@ use super::{ListedTarget, View, problems};
 use crate::base::hint;
 use crate::base::html::{Html, ToHtml, element, html};
 use crate::base::sort::CompactSort;
-use crate::base::text::capitalise;
+use crate::base::text::{capitalise, list_if_any};
 use crate::base::units::pluralize;
 use crate::manager::board::AgentStatus;
 use crate::manager::view::line::{describe_recovery, problem_sentence, worst_first};
 use crate::manager::view::locations::{self, StateClass};
 use crate::manager::view::tally::Tally;
 use crate::model::Name;
-use crate::model::wording::{Concern, SILENCED, SiteProblem, Status, predicate};
+use crate::model::wording::{Concern, NOT_MEASURED, SILENCED, SiteProblem, Status, predicate};
 
 /// Maximum number of targets that the headline names. Any more are counted.
 const NAMED_MAX: usize = 3;
 /// Maximum number of sites whose problems the banner describes.
 const SITE_PROBLEMS_MAX: usize = 4;
+/// Maximum number of targets without an agent that the banner names.
+const UNPROBED_MAX: usize = 10;
 pub const ADD_COMMAND: &str = "add NAME=HOST:PORT";
 
 /// Adds the banner. Its headline is about the targets in the worst state, unless the problem of a
@@ -30,12 +32,16 @@ pub const ADD_COMMAND: &str = "add NAME=HOST:PORT";
 pub fn add(page: &mut Page, table: &Table<'_>, query: &Query, total: &UptimeSummary) {
     let view = table.view;
     let site_headline = site_headline(view);
+    let unprobed = view.unprobed_titles();
     let headline = if let Some(SiteHeadline { text, colour, site }) = &site_headline {
         let text = match site {
             Some(site) => site_link(view, site, "", text),
             None => filter_link(query, StateClass::Unreachable, "", text),
         };
         Headline::new(*colour, text)
+    } else if !unprobed.is_empty() && !view.targets.iter().any(|it| it.overall.has_problem()) {
+        let state = predicate(NOT_MEASURED, unprobed.len());
+        Headline::new(StateClass::Slow, html!("{} {}", pluralize(unprobed.len(), "target"), state))
     } else if let Some(status) = leading_status(view) {
         target_headline(view, query, status)
     } else {
@@ -62,7 +68,12 @@ pub fn add(page: &mut Page, table: &Table<'_>, query: &Query, total: &UptimeSumm
     let mut details = Html::default();
     if !query.has_filter() {
         let sites = site_problems(view, site_headline.as_ref());
-        let targets = problems::describe(view, problem_targets(view), headline.only_target);
+        let mut targets = problems::describe(view, problem_targets(view), headline.only_target);
+        if let Some(names) = list_if_any(unprobed, UNPROBED_MAX) {
+            let class = StateClass::Unreachable;
+            targets +=
+                html!("<p class=\"problem marker {}\">No agent probes {} yet</p>", class, names);
+        }
         details = if sites.is_empty() && targets.is_empty() {
             summary(table, total)
         } else if site_headline.is_some() {

@@ -56,6 +56,8 @@ pub struct View {
     pub manager_started: Wall,
     /// The visible targets, sorted by name.
     pub targets: Vec<ListedTarget>,
+    /// The positions of the visible targets that no agent probes yet, which have no state.
+    unprobed: Vec<usize>,
     /// The visible agents.
     pub agents: Vec<AgentStatus>,
     /// What a group may see of the sites that it has to itself.
@@ -169,10 +171,16 @@ impl View {
         drop(board);
 
         let mut targets = Vec::new();
+        let mut unprobed = Vec::new();
         for (position, state) in positions.iter().copied().zip(states) {
-            // A target briefly has no state while a new fleet is applied.
-            let Some(mut overall) = state else { continue };
             let config = &names.fleet.targets[position];
+            let Some(mut overall) = state else {
+                // Any target briefly has no state while a new fleet is applied.
+                if !config.paused && !names.fleet.is_probed(config) {
+                    unprobed.push(position);
+                }
+                continue;
+            };
             if !is_operator {
                 let since = overall.since.map(|since| names.visible_from(&config.name, since));
                 overall = OverallStatus { since, ..without_locations(overall) };
@@ -201,6 +209,7 @@ impl View {
             manager_id: core.identity.id,
             manager_started: web.started,
             targets,
+            unprobed,
             own_lines: match grant {
                 Grant::Group(group) => lines_of_group(&agents, group, &names.fleet.catalogue),
                 Grant::Everything | Grant::Public => Vec::new(),
@@ -298,6 +307,18 @@ impl View {
 
     pub fn title_of_listed(&self, target: &ListedTarget) -> &str {
         self.config(target).title.as_deref().unwrap_or(self.display_name(target).as_str())
+    }
+
+    /// Returns the titles of the visible targets that no agent probes yet. They aren't among the `targets`.
+    pub(super) fn unprobed_titles(&self) -> Vec<&str> {
+        let configs = self.unprobed.iter().map(|position| &self.names.fleet.targets[*position]);
+        configs
+            .map(|it| it.title.as_deref().unwrap_or(self.shown_name(&it.name).as_str()))
+            .collect()
+    }
+
+    pub(super) fn has_dependencies(&self, target: &ListedTarget) -> bool {
+        !self.config(target).depends_on.is_empty()
     }
 
     /// Returns the agents whose lines the status page shows.

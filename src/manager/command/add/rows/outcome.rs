@@ -224,9 +224,11 @@ impl AddOutcome {
                     fleet.targets.iter().filter(|it| has_separate_agents || it.is_waiting());
                 fleet.describe_all(notable, placements)
             };
-            if has_separate_agents {
-                self.site_hints = site_hints(&fleet, placements, self.is_dry_run);
-            }
+            self.site_hints = if has_separate_agents {
+                site_hints(&fleet, placements, self.is_dry_run)
+            } else {
+                fleet.describe_devices_at_home(fleet.targets.iter(), placements)
+            };
         }
         // `--set` may have chosen other agents.
         let local = added.iter().filter(|it| self.local.contains(&it.name) && names_built_in(it));
@@ -302,7 +304,7 @@ fn site_hints(fleet: &Fleet, placements: &Placements, is_dry_run: bool) -> Vec<S
         hints.push(format!("to probe only from {place}, use {option}"));
     }
     if let Some(group) = &target.group {
-        let command = hint::manager(&format!("invite NAME --group {group}"));
+        let command = fleet.invite_command(group);
         hints.push(format!("if {group} is a site of its own, give it an agent now: {command}"));
     }
     hints

@@ -218,7 +218,7 @@ fn sites_may_have_devices_with_one_name_and_address() {
     let mut fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
     let by_group = "probed by pi, because its group";
     let without_site = "\nc8-nas: not measured until the group c8 has an agent, because a private address is a \
-         different device in each network; to give it one, run: tcpmon-manager invite NAME --group c8; \
+         different device in each network; to give it one, run: tcpmon-manager invite c8-agent --group c8; \
          if the device is in the network of the manager, run: tcpmon-manager set c8-nas agents=local";
     let new = |name: &str, group: &str| {
         format!("1 added, 0 already present\nnew:\n  {name}  192.168.1.10:445  group={group}")
@@ -330,7 +330,7 @@ fn surprising_names_schemes_and_groups_come_with_a_next_step() {
         ("Сервер;10.0.0.7;445", "home", "so \"Сервер\" is 10.0.0.7-445, with the original"),
         ("shop htps://h:443", "home", "did you mean https://?"),
         ("switch [fe80::7]:22", "home", "such as [fe80::7%eth0]:22"),
-        ("nas 10.0.0.7:445", "shop", "tcpmon-manager invite NAME --group shop"),
+        ("nas 10.0.0.7:445", "shop", "tcpmon-manager invite shop-agent --group shop"),
         ("[::1]:25", "", "0 added, 1 already present"),
     ] {
         let mut fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();

@@ -5,6 +5,7 @@ mod alerts;
 mod canary;
 mod counts;
 mod golden;
+mod groups;
 mod houses;
 mod many;
 mod paging;
