@@ -13,12 +13,14 @@ pub struct PingLimit {
     paid_until: Mono,
     /// When the latest pings were forwarded, in order.
     recent: Vec<Mono>,
+    /// The number of pings that it has dropped.
+    pub dropped: u64,
 }
 
 impl PingLimit {
     pub fn new(per_second: u32, burst: u32) -> PingLimit {
         let spacing = Duration::from_secs(1) / per_second;
-        PingLimit { spacing, burst, paid_until: Mono(0), recent: Vec::new() }
+        PingLimit { spacing, burst, paid_until: Mono(0), recent: Vec::new(), dropped: 0 }
     }
 
     /// Returns whether the router forwards a ping that is `sent` then.
@@ -39,6 +41,7 @@ impl PingLimit {
         });
         if !fits {
             self.recent.remove(index);
+            self.dropped += 1;
         }
         fits
     }

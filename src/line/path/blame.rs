@@ -21,7 +21,7 @@ use super::rules::{LanVerdict, decide_lan};
 use super::sides::FAMILIES;
 use super::state::{LINE, Part, State};
 use crate::base::units::AddressScope;
-use crate::line::quality::LineMeter;
+use crate::line::quality::{Grant, LineMeter};
 use crate::model::Mono;
 
 /// The longest time for which a probe result is held back while its cause is unknown. This is about
@@ -33,6 +33,11 @@ pub(super) const CONFIRMED_AFTER: u32 = 2;
 /// For how long a mere stray loss can explain the failures of a target that may not be probed
 /// often.
 const STRAY_LOSS_EXPLAINS: Duration = Duration::from_secs(45);
+/// A shorter interruption of the line is taken for a few lost packets, and is not reported.
+const INTERRUPTION_MIN: Duration = Duration::from_secs(4);
+/// The same if it shows in pings of which a router may forward only one a second, and on a lossy line.
+const LIMITED_INTERRUPTION_MIN: Duration = Duration::from_secs(10);
+const LOSSY_INTERRUPTION_MIN: Duration = Duration::from_secs(15);
 /// The unanswered fair requests that prove a failure: those of one default probe, those of three if a router
 /// is known to limit pings or an interruption has cost the first ones, and those of six on a lossy line.
 const PROOF: u32 = 2;
@@ -220,6 +225,21 @@ impl Judge<'_> {
         probe.grant.needs_proof
             || probe.interruptions(self.state).next().is_some()
             || self.may_be_packet_loss(probe)
+    }
+
+    /// Returns how long an interruption of the line must be for the failure of `probe` to show it.
+    pub fn shortest_interruption(&self, probe: &HeldProbe) -> Duration {
+        let budget = self.meter.budget();
+        let Grant { requests, fair, .. } = probe.grant;
+        if self.meter.is_lossy() {
+            LOSSY_INTERRUPTION_MIN
+        } else if (budget.is_limited() && requests > 0)
+            || (budget.may_have_run_out() && fair < requests)
+        {
+            LIMITED_INTERRUPTION_MIN
+        } else {
+            INTERRUPTION_MIN
+        }
     }
 
     /// Returns whether the failure that was last blamed on `target` is the one that confirms its

@@ -12,10 +12,6 @@ use crate::model::{Doubt, Mono, Router};
 /// How often an ongoing network fault is recorded again. This must be under an hour, because a
 /// report looks back only one hour before its period to find faults that had already begun.
 pub(super) const REPEAT_INTERVAL: Duration = Duration::from_mins(30);
-/// A shorter interruption of the line is taken for a few lost packets, and is not reported.
-const INTERRUPTION_MIN: Duration = Duration::from_secs(4);
-/// The same on a lossy line.
-const LOSSY_INTERRUPTION_MIN: Duration = Duration::from_secs(15);
 
 /// The monitor's conclusions about the LAN and the internet connection. This is
 /// [`crate::model::PathState`] with monotonic times.
@@ -130,16 +126,15 @@ impl Reporter {
     }
 
     /// Returns the part of an `interruption` that has yet to be reported, and marks it as reported.
-    /// Returns `None` if there is none, or if a few lost packets on the line would look the same.
+    /// Returns `None` if there is none, or if it is one of the line and shorter than `line_length_min`.
     pub fn take_unreported(
         &mut self,
         mut interruption: Interruption,
-        is_lossy: bool,
+        line_length_min: Duration,
     ) -> Option<Interruption> {
         let (reported_until, length_min) = match interruption.part {
             Part::Lan => (&mut self.lan_reported_until, Duration::ZERO),
-            Part::Line(_) if is_lossy => (&mut self.line_reported_until, LOSSY_INTERRUPTION_MIN),
-            Part::Line(_) => (&mut self.line_reported_until, INTERRUPTION_MIN),
+            Part::Line(_) => (&mut self.line_reported_until, line_length_min),
         };
         let length = interruption.until.since(interruption.fault.since);
         if length < length_min || interruption.until <= *reported_until {

@@ -85,9 +85,11 @@ pub use trace::{Subject, TracedPath};
 const REVIEW_SPACING: Duration = Duration::from_millis(100);
 /// How often to review the agent's network while the cause of some failed probes is still unknown.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The debt of pings at which a target may be probed again while its verdict is open. Other extra pings
-/// wait until there is none.
-const RECHECK_DEBT: u32 = 2;
+/// While its verdict is open, a target may be probed again at a debt of one ping for each failure, up to
+/// this. The one that is most likely down thus gets its proof first. Other extra pings wait until there is no debt.
+const RECHECK_DEBT_MAX: u32 = 3;
+/// A target with this many regular pings a second loses little time if it has to wait for the next.
+const FREQUENT_RATE: f32 = 0.05;
 
 /// An action that the network monitor asks its caller to perform. Actions must be performed in
 /// order.
@@ -283,28 +285,36 @@ impl<T> PathMonitor<T> {
 impl<T> PathMonitor<T> {
     /// Returns the earliest time for a probe of `target` ahead of its schedule.
     ///
-    /// Such probes also wait between a loss and the test for a limit. Otherwise they would use up a router's
-    /// allowance during a short cut, and the targets would fail after it.
+    /// Such probes also wait between a loss and the test for a limit. Otherwise they would take what is left
+    /// of a router's allowance, and so much would fail that the line would seem to be cut.
     pub fn extra_probe_at(&self, target: usize) -> Mono {
         let budget = self.meter.budget();
-        let is_paced = budget.is_enforced() || budget.is_untested();
-        match self.evidence.peers().target(target) {
-            Some(peer) if is_paced && peer.ping_rate > 0.0 => {
-                let is_urgent =
-                    peer.latest == Some(Response::Unanswered) && peer.counted <= CONFIRMED_AFTER;
-                budget.falls_to(if is_urgent { RECHECK_DEBT } else { 0 })
-            }
-            _ => Mono(0),
+        let Some(peer) = self.evidence.peers().target(target) else { return Mono(0) };
+        let is_paced = budget.is_enforced()
+            || budget.is_untested()
+            || (budget.may_have_run_out()
+                && budget.is_crowded()
+                && peer.ping_rate >= FREQUENT_RATE);
+        if !is_paced || peer.ping_rate == 0.0 {
+            return Mono(0);
         }
+        let is_urgent =
+            peer.latest == Some(Response::Unanswered) && peer.counted <= CONFIRMED_AFTER;
+        budget.falls_to(if is_urgent { self.failures(target).min(RECHECK_DEBT_MAX) } else { 0 })
+    }
+
+    /// Counts the latest results of `target` that were blamed on it or are still held.
+    fn failures(&self, target: usize) -> u32 {
+        let held = self.held.probes_of(target).map_or(0, VecDeque::len) as u32;
+        self.judge().counted(target).saturating_add(held)
     }
 
     /// Records that a probe of `target` is starting, and returns how many of its `retries` it may make.
     pub fn start_probe(&mut self, target: usize, retries: u32, now: Mono) -> u32 {
-        let held = self.held.probes_of(target).map_or(0, VecDeque::len) as u32;
+        let may_confirm = self.failures(target) >= CONFIRMED_AFTER;
         match self.evidence.target_mut(target) {
             Some(peer) if peer.ping_rate > 0.0 => {
                 let is_down = peer.counted > CONFIRMED_AFTER;
-                let may_confirm = peer.counted.saturating_add(held) >= CONFIRMED_AFTER;
                 peer.grant = self.meter.budget_mut().grant(retries + 1, is_down, may_confirm, now);
                 peer.grant.requests - 1
             }
@@ -823,10 +833,9 @@ impl<T> PathMonitor<T> {
     /// been done. Its lost packets then no longer count against the line's quality.
     fn report_interruptions(&mut self, probe: &HeldProbe) {
         let current = self.reporter.findings();
+        let length_min = self.judge().shortest_interruption(probe);
         for interruption in probe.interruptions(&self.state) {
-            if let Some(unreported) =
-                self.reporter.take_unreported(interruption, self.meter.is_lossy())
-            {
+            if let Some(unreported) = self.reporter.take_unreported(interruption, length_min) {
                 self.meter.discard_outage(unreported.fault.since, unreported.until);
                 self.actions.push_back(Action::Report(current.during(unreported)));
                 self.actions.push_back(Action::Report(current));

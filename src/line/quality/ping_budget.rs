@@ -25,6 +25,8 @@ use crate::probe::hop::{HopPing, Purpose};
 const DEBT_MAX: u32 = 5;
 /// A router that forwards this many regular pings a second is not presumed to have a limit.
 const UNLIMITED_RATE: f32 = 3.0;
+/// From this many, the retries and rechecks after a few failures can use up a large allowance.
+const CROWDED_RATE: f32 = 0.45;
 
 /// The number of pings in a burst, which passes if more than half are answered.
 const BURST_PINGS: u32 = 20;
@@ -39,7 +41,8 @@ const VALID_FOR: Duration = Duration::from_hours(1);
 /// The number of losses that call for one after a new result, or after this long without any.
 const LOSSES_MIN: u32 = 3;
 const CALM_AFTER: Duration = Duration::from_mins(5);
-/// That number doubles while the router passes the test. From this one on, it grows much faster.
+/// That number doubles while the router passes the test. Beyond this one, the result is trusted, and the
+/// number grows much faster unless the bucket is crowded.
 const SETTLED_LOSSES: u32 = 12;
 
 /// The requests that the budget has allowed a probe.
@@ -80,6 +83,10 @@ pub struct PingBudget {
 impl PingBudget {
     pub fn is_enforced(&self) -> bool {
         self.is_proof_awaited || self.is_limited()
+    }
+
+    pub fn is_crowded(&self) -> bool {
+        self.regular_rate >= CROWDED_RATE
     }
 
     /// Returns the time in which the bucket regains one ping.
@@ -144,6 +151,12 @@ impl PingBudget {
             && (self.is_limited.is_none() || self.lost_at.since(self.tested_at) >= VALID_FOR)
     }
 
+    /// Returns whether there have been losses since a test that isn't trusted yet. A router can pass one with
+    /// the last of its allowance.
+    pub fn may_have_run_out(&self) -> bool {
+        self.losses > 0 && self.losses_max <= SETTLED_LOSSES
+    }
+
     pub(super) fn record_loss(&mut self, sent: Mono) {
         if sent.since(self.lost_at) >= CALM_AFTER {
             self.losses = 0;
@@ -196,18 +209,24 @@ impl PingBudget {
         }
         let is_limited = self.answered <= EXHAUSTED_REPLIES_MAX;
         let previous = self.is_limited.replace(is_limited);
-        let dropped_from = if previous == Some(false) {
-            self.tested_at.max(sent.before(EXHAUSTED_WITHIN))
-        } else {
+        let dropped_from = if previous == Some(true) {
             sent.before(REPEATED_AFTER)
+        } else {
+            self.tested_at.max(sent.before(EXHAUSTED_WITHIN))
+        };
+        let growth = if is_limited {
+            // Each test displaces the pings that would prove a real loss.
+            16
+        } else if self.losses_max < SETTLED_LOSSES || self.is_crowded() {
+            2
+        } else {
+            32
         };
         self.losses = 0;
-        self.losses_max = match self.losses_max {
-            _ if previous != Some(is_limited) => LOSSES_MIN,
-            // Behind a limit, each test displaces the pings that would prove a real loss.
-            losses if is_limited => losses.saturating_mul(16),
-            losses @ ..SETTLED_LOSSES => 2 * losses,
-            losses => losses.saturating_mul(32),
+        self.losses_max = if previous == self.is_limited {
+            self.losses_max.saturating_mul(growth)
+        } else {
+            LOSSES_MIN
         };
         self.tested_at = now;
         is_limited.then_some(dropped_from)

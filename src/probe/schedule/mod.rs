@@ -27,10 +27,11 @@ use std::time::Duration;
 
 use crate::base::crypto::sha256;
 use crate::base::memory;
+use crate::base::units::AddressScope;
 use crate::model::budget::Class;
 use crate::model::key::first_64_bits;
 use crate::model::record::{Body, SkipReason};
-use crate::model::{INTERVAL_MAX, Mono, Name, Target, micros, millis};
+use crate::model::{CheckKind, INTERVAL_MAX, Mono, Name, Target, micros, millis};
 
 use other_servers::OtherServers;
 pub use rate_limit::ConnectOutcome;
@@ -45,6 +46,9 @@ pub const FIRST_PROBE_WITHIN: Duration = Duration::from_secs(10);
 /// [`FIRST_APART`] multiplied by the number of new targets.
 const FIRST_WITHIN_MIN: Duration = Duration::from_millis(500);
 const FIRST_APART: Duration = Duration::from_millis(25);
+/// A router may forward only five pings in a row, and the agent needs two to find its routers. If more new
+/// targets than this are pinged across the line, their first probes use all of [`FIRST_PROBE_WITHIN`].
+const PROMPT_PINGS_MAX: usize = 3;
 /// How late a scheduled probe may start. A probe is skipped if it is late by more than this, or by
 /// more than half of its interval.
 pub const LATE_MAX: Duration = Duration::from_secs(1);
@@ -187,8 +191,11 @@ impl Schedule {
         self.events.extend(old_slots.drain(..).flatten().map(|slot| Event::Ended(slot.target)));
         memory::release(old_slots);
         let spread = (FIRST_APART * added.len() as u32).clamp(FIRST_WITHIN_MIN, FIRST_PROBE_WITHIN);
+        let pings = added.iter().filter(|target| is_public_ping(target)).count();
         let free_slots = self.slots.iter_mut().filter(|slot| slot.is_none());
         for (slot, target) in free_slots.zip(added.drain(..)) {
+            let is_crowded = pings > PROMPT_PINGS_MAX && is_public_ping(&target);
+            let spread = if is_crowded { FIRST_PROBE_WITHIN } else { spread };
             let new = slot.insert(Slot::new(target, spread, now));
             self.events.push_back(new.began(resumed));
         }
@@ -593,6 +600,12 @@ pub fn host_no(host: &impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     host.hash(&mut hasher);
     hasher.finish()
+}
+
+/// Returns whether `target` is pinged at a public address, or at a name that may have one.
+fn is_public_ping(target: &Target) -> bool {
+    target.kind == CheckKind::Ping
+        && target.address.literal().is_none_or(|addr| AddressScope::is_public(addr.ip()))
 }
 
 fn interval_ms(interval: Duration) -> u32 {

@@ -28,20 +28,6 @@ const SITES: [Beacons; 5] = [
     Beacons { interval: "5m", ..SIX },
 ];
 
-// These runs miss a bound, each identified by its burst and its seed. Remove one when a change fixes it, and
-// never add one.
-
-/// The target dies just as the router's allowance runs out. The losses that follow make the line look lossy,
-/// so the proof takes twelve requests, and the alert comes after 101 s.
-const LATE_RUN: (u32, u64) = (200, 25);
-/// Five targets are probed within two seconds, which fills the bucket. On the lossy line, the proof for the
-/// dead one takes over two minutes, and an alert that says "cannot check" comes first.
-const UNCHECKED_RUN: (u32, u64) = (50, 25);
-
-/// At the site with six targets at 10 s, a loss of 30 % begins with six requests of one target, before any
-/// other packet is lost. The limit drops none of them, and nothing tells that from a short outage.
-const UNLUCKY_RUN: (Option<u32>, u64) = (Some(5), 3);
-
 fn address(number: u8) -> [u8; 4] {
     [192, 10 + number, 2, 10]
 }
@@ -52,6 +38,17 @@ fn address(number: u8) -> [u8; 4] {
 /// Every optimised build also makes those of the `hard_runs` that have this `burst`. Their seeds cluster the
 /// probes, or lose packets, in a way that few others do.
 fn find_faults(
+    beacons: Beacons,
+    burst: Option<u32>,
+    hard_runs: &[(Option<u32>, u64)],
+    test: impl Fn(&mut Site, u64) -> Option<String>,
+) -> Vec<String> {
+    find_faults_after(10 * MINUTE, beacons, burst, hard_runs, test)
+}
+
+/// Like [`find_faults`], on a line that has been clean for `clean_s`.
+fn find_faults_after(
+    clean_s: u64,
     beacons: Beacons,
     burst: Option<u32>,
     hard_runs: &[(Option<u32>, u64)],
@@ -76,7 +73,7 @@ fn find_faults(
             );
         }
         site.edit(r#""targets":["#, &targets);
-        site.run(10 * MINUTE + seed, &clean);
+        site.run(clean_s + seed, &clean);
         let fault = test(&mut site, seed);
         faults.extend(fault.map(|it| format!("{beacons:?}, burst {burst:?}, seed {seed}: {it}")));
     }
@@ -91,6 +88,62 @@ fn time_to_message(site: &mut Site, line: Line<'_>, seconds_max: u64) -> u64 {
         seconds += 1;
     }
     seconds
+}
+
+#[test]
+fn the_first_probes_stay_below_a_limit() {
+    let mut faults = Vec::new();
+    for public in sample([6, 5, 4]) {
+        faults.extend(find_faults_after(
+            MINUTE,
+            Beacons { public, ..SIX },
+            Some(5),
+            &[],
+            |site, _| {
+                let dropped = site.ping_limit.as_ref().unwrap().dropped;
+                (dropped > 0).then(|| format!("{dropped} pings were dropped"))
+            },
+        ));
+    }
+    assert!(faults.is_empty(), "{faults:#?}");
+}
+
+#[test]
+fn dead_targets_and_loss_behind_a_limit_are_no_outage_of_the_line() {
+    let hard_runs = [(5, 7), (5, 19), (5, 20), (10, 26), (25, 12), (25, 39), (25, 54), (25, 59)]
+        .map(|(burst, seed)| (Some(burst), seed));
+    let mut faults = Vec::new();
+    for (dead, percent) in sample([(3, 0), (1, 0), (0, 30)]) {
+        for burst in sample([25, 10, 5]) {
+            faults.extend(find_faults_after(MINUTE, SIX, Some(burst), &hard_runs, |site, seed| {
+                let rng = std::cell::RefCell::new(SeededRng::new(seed));
+                let numbers = (0..dead).map(|number| ((seed + number) % 6) as u8);
+                site.dead = numbers.map(|number| address(number).into()).collect();
+                site.run(3 * MINUTE, &|_| (rng.borrow_mut().below(100) >= percent).then_some(20));
+                let outages = &site.report().sites[0].outages;
+                (!outages.is_empty()).then(|| format!("{dead} dead, {percent} %: {outages:?}"))
+            }));
+        }
+    }
+    assert!(faults.is_empty(), "{faults:#?}");
+}
+
+#[test]
+fn a_short_outage_of_the_line_is_not_put_down_to_a_limit() {
+    let mut faults = Vec::new();
+    for (burst, cut_s) in sample([(Some(5), 20), (Some(25), 20), (None, 12)]) {
+        faults.extend(find_faults_after(MINUTE, SIX, burst, &[], |site, seed| {
+            // After this drop, the agent is sampling the line.
+            site.run(4 * (seed % 2), &|_| None);
+            site.run(MINUTE, &clean);
+            site.run(cut_s, &|_| None);
+            site.run(2 * MINUTE, &clean);
+            let outages = &site.report().sites[0].outages;
+            let is_reported = outages.iter().any(|it| second_of(it.until) > 2 * MINUTE + seed);
+            (!is_reported).then(|| format!("{cut_s} s: {outages:?}"))
+        }));
+    }
+    assert!(faults.is_empty(), "{faults:#?}");
 }
 
 #[test]
@@ -129,7 +182,6 @@ fn dead_targets_behind_a_limit_are_announced_in_time_and_nothing_else_is() {
                 let seconds = time_to_message(site, &clean, 300);
                 site.run(20 * MINUTE, &clean);
                 let mut told = site.told.iter().filter(|told| told.receiver == "phone");
-                let within_s = if (burst, seed) == LATE_RUN { 120 } else { within_s };
                 let is_right = seconds <= within_s
                     && told.clone().count() as u64 == dead
                     && told.all(|told| matches!(told.event.subject, Subject::Target(_)));
@@ -165,6 +217,7 @@ fn other_sites_announce_their_dead_targets_and_nothing_else() {
         (Beacons { public: 8, ..SIX }, Some(5), 2, 120),
         (Beacons { public: 15, limit: 2, ..SIX }, Some(5), 3, 120),
         // The third failed probe starts up to 450 s later.
+        (Beacons { interval: "5m", ..SIX }, None, 2, 510),
         (Beacons { interval: "5m", ..SIX }, Some(5), 2, 510),
     ] {
         faults.extend(find_faults(beacons, burst, &[], |site, seed| {
@@ -223,8 +276,7 @@ fn cuts_and_loss_are_announced_in_time_at_sites_with_ping_targets() {
                 let is_target =
                     |told: &site::Told| matches!(told.event.subject, Subject::Target(_));
                 // With this much loss, a target can miss six probes in a row by chance.
-                let is_unlucky = (beacons, percent) == (SIX, 30) && (burst, seed) == UNLUCKY_RUN;
-                let may_blame = (60..100).contains(&percent) || is_unlucky;
+                let may_blame = (60..100).contains(&percent);
                 let is_right =
                     seconds <= within_s && (may_blame || !site.told.iter().any(is_target));
                 (!is_right).then(|| format!("{percent} %, {seconds} s: {:?}", site.texts("phone")))
@@ -237,7 +289,7 @@ fn cuts_and_loss_are_announced_in_time_at_sites_with_ping_targets() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn on_a_lossy_line_behind_a_limit_only_a_dead_target_is_blamed() {
-    let hard_runs = [22, 25, 29].map(|seed| (Some(50), seed));
+    let hard_runs = [22, 25, 27, 29, 33, 46].map(|seed| (Some(50), seed));
     let mut faults = Vec::new();
     for burst in [5, 50] {
         faults.extend(find_faults(SIX, Some(burst), &hard_runs, |site, seed| {
@@ -253,7 +305,7 @@ fn on_a_lossy_line_behind_a_limit_only_a_dead_target_is_blamed() {
             let is_right = false_outages.is_empty()
                 && outages.len() == 1
                 && count_down(site) == 1
-                && (is_checked || (burst, seed) == UNCHECKED_RUN);
+                && is_checked;
             (!is_right).then(|| format!("{outages:?}: {texts:?}"))
         }));
     }
