@@ -339,6 +339,9 @@ impl<T> PathMonitor<T> {
             self.addresses.start(now);
             if probe.pings > 0 && address.is_public() {
                 self.meter.budget_mut().settle(probe.pings, grant.requests, now);
+                if probe.is_success() {
+                    self.meter.budget_mut().record_probe_answer(address.ip);
+                }
                 if grant.fair == 0 && self.meter.budget().is_limited() {
                     // Its loss would say nothing about the line.
                     probe.first_packet = None;

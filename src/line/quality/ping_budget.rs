@@ -175,6 +175,14 @@ impl PingBudget {
         }
     }
 
+    /// Records that the ping target at `ip` has answered a probe. If the probes far exceed a limit, no extra
+    /// ping may get through, so the first test doesn't wait for one indefinitely.
+    pub fn record_probe_answer(&mut self, ip: IpAddr) {
+        if self.is_limited.is_none() && self.losses > 2 * LOSSES_MIN {
+            self.record_answer(ip);
+        }
+    }
+
     /// Returns the pings of the burst that is due, if any.
     pub(super) fn take_burst(&mut self, now: Mono) -> Option<Vec<HopPing>> {
         let (_, ip) = self.next_burst.take_if(|(at, _)| *at <= now)?;
