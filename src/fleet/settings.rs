@@ -149,7 +149,7 @@ pub struct PageSettings {
     /// The page title. Defaults to the program's name.
     pub title: Option<String>,
     pub note: String,
-    /// `None` stands for the default, which [`Fleet::hidden_patterns`] supplies.
+    /// `None` stands for the default, which `Fleet::hidden_patterns` supplies.
     pub hide: Option<Vec<Pattern>>,
     /// The address at which people open the status page, for links in alerts. It has no query.
     pub url: Option<HttpUrl>,
