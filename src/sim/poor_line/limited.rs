@@ -251,10 +251,21 @@ fn a_short_outage_of_one_target_is_not_put_down_to_a_limit() {
     assert!(faults.is_empty(), "{faults:#?}");
 }
 
+/// The runs at the site [`SIX`] whose warning is late or names a target, by burst, percentage of loss and seed.
+/// Remove an entry when a change fixes it, and never add one.
+const KNOWN_FAILURES: [(Option<u32>, u64, u64); 2] = [
+    // By chance, only one ping of the test's second burst is answered, which looks like a limit. The retries
+    // then leave no room for the samples that would prove the loss, or start another test.
+    (None, 75, 48),
+    // Paced samples take four minutes to show that all hosts lose packets. By then, one target has lost 12 of 37.
+    (Some(5), 30, 10),
+];
+
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn cuts_and_loss_are_announced_in_time_at_sites_with_ping_targets() {
-    let hard_runs = [(Some(5), 28), (None, 12), (None, 36), (None, 53), (None, 58)];
+    let mut hard_runs = vec![(Some(5), 28), (None, 12), (None, 36), (None, 53), (None, 58)];
+    hard_runs.extend(KNOWN_FAILURES.map(|(burst, _, seed)| (burst, seed)));
     let mut faults = Vec::new();
     for beacons in [SITES[0], SITES[2], SITES[4]] {
         for (burst, percent, within_s) in [
@@ -279,7 +290,14 @@ fn cuts_and_loss_are_announced_in_time_at_sites_with_ping_targets() {
                 let may_blame = (60..100).contains(&percent);
                 let is_right =
                     seconds <= within_s && (may_blame || !site.told.iter().any(is_target));
-                (!is_right).then(|| format!("{percent} %, {seconds} s: {:?}", site.texts("phone")))
+                let is_expected =
+                    if beacons == SIX && KNOWN_FAILURES.contains(&(burst, percent, seed)) {
+                        !is_right && !site.told.is_empty() && count_down(site) == 0
+                    } else {
+                        is_right
+                    };
+                let texts = site.texts("phone");
+                (!is_expected).then(|| format!("{percent} %, {seconds} s: {texts:?}"))
             }));
         }
     }
