@@ -298,7 +298,7 @@ fn a_manager_without_a_line_to_watch_is_not_said_to_be_guessing() {
 }
 
 #[test]
-fn packet_loss_is_not_averaged_over_sites() {
+fn the_loss_of_a_target_is_neither_averaged_over_sites_nor_put_down_to_one() {
     let mut play = Play::new(&["a", "b", "c"], &["web"], MAJORITY);
     for round in 0..10 {
         for agent in ["a", "b", "c"] {
@@ -309,7 +309,7 @@ fn packet_loss_is_not_averaged_over_sites() {
     let snapshot = play.board.snapshot(at(90));
     assert_eq!(snapshot.targets()[0].loss.short_percent().unwrap(), "20%");
     let notes: Vec<_> = snapshot.agents.iter().map(AgentStatus::describe_loss).collect();
-    assert_eq!(notes, [None, Some("20% packet loss".to_string()), None]);
+    assert_eq!(notes, [None, None, None]);
 }
 
 /// Returns a board on which agent `a` has doubted its line since second 40, and has failed to reach its

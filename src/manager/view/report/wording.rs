@@ -195,9 +195,7 @@ impl Report {
         if site.was_never_measured() && self.loss_at(&site.name).0 == 0 {
             return None;
         }
-        site.quality
-            .as_ref()
-            .map_or_else(|| self.loss_at(&site.name).short_percent(), describe_loss)
+        site.quality.as_ref().and_then(describe_loss)
     }
 
     /// Returns the caveats that apply to the report's statistics, as unescaped sentences.
