@@ -72,7 +72,7 @@ impl Settings {
             PLAIN_INTERVALS,
         );
         keys.describe(
-            "how many agents must see the target down; agents without results do not count",
+            "how many agents must see the target down; this also applies to slow and lossy, and agents without results do not count",
         );
         keys.key("down_when", &mut self.down_when, read_down_when, DownWhen::json);
         keys.describe("days of warning before a certificate expires; the default is shortened to a fifth of a short-lived certificate's lifetime. `0` turns the warning off");

@@ -50,7 +50,8 @@ pub const MONITORING: &[&str] = &[
     access::HTTP,
     access::TOKEN_FILE,
     "--http-public  serve the status page to everyone, without addresses, agents or anything \
-     that \"page\" hides; the API and the metrics still require the token",
+     that \"page\" hides, which by default is every group with a token; the API and the metrics \
+     still require the token",
     INSECURE,
 ];
 pub const JSON: &str = "--json  print a JSON document instead of a table";

@@ -53,6 +53,7 @@ The report covers every target, group and tag, or those that match a PATTERN
   OUTAGES   number of outages, according to the target's rules
   LONGEST   duration of the longest outage
   MTTR      mean duration of the outages that have ended
+  LOSS      share of lost packets, shown if any target has lost 1%
 GOAL says whether each target and group met its goal.
 TIME divides each target's time into up, down, excluded and not measured.
 FAILED PROBES counts the probes that failed outside outages.

@@ -72,6 +72,8 @@ pub const PROGRAM: Program = Program {
          no agent to probe its targets, or if it has nothing by the given name",
     ],
     more: "AGENTS 1/3 means that 1 of the target's 3 agents sees it in this STATE.\n\
+           P95, FAIL and LOSS are the 95th percentile of latency, the share of failed probes and \
+           the share of lost packets, among recent probes.\n\
            Each site has a column that shows the target's latency from there, or the reason for \
            the failure.",
     positionals_max: 1,
