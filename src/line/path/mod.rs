@@ -345,6 +345,8 @@ impl<T> PathMonitor<T> {
                 if grant.fair == 0 && self.meter.budget().is_limited() {
                     // Its loss would say nothing about the line.
                     probe.first_packet = None;
+                } else if grant.fair == 0 && probe.pings > 1 && probe.is_success() {
+                    self.meter.record_unfair_loss(address.ip, probe.started);
                 }
             }
             if self.is_measuring() {

@@ -438,6 +438,15 @@ impl LineMeter {
         self.sampler.wants_round = true;
     }
 
+    /// Records that a target at `ip` has missed a request which didn't fit into the budget. A limit may drop the
+    /// same targets' pings in every interval and spare the hosts, so this calls for the first test too.
+    pub fn record_unfair_loss(&mut self, ip: IpAddr, sent: Mono) {
+        if self.budget().is_limited.is_none() && self.hosts.point_of(ip).is_none() {
+            self.symptoms.budget.record_loss(sent);
+            self.request_round();
+        }
+    }
+
     /// Returns when [`LineMeter::take_pings`] has something to send.
     pub fn round_at(&self) -> Option<Mono> {
         self.period.map(|_| self.sampler.round_at(&self.symptoms))

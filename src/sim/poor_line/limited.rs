@@ -210,6 +210,7 @@ fn count_down(site: &Site) -> usize {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn other_sites_announce_their_dead_targets_and_nothing_else() {
+    let hard_runs = [6, 52, 58].map(|seed| (Some(5), seed));
     let mut faults = Vec::new();
     for (beacons, burst, dead, within_s) in [
         (SIX, None, 1, 90),
@@ -220,7 +221,7 @@ fn other_sites_announce_their_dead_targets_and_nothing_else() {
         (Beacons { interval: "5m", ..SIX }, None, 2, 510),
         (Beacons { interval: "5m", ..SIX }, Some(5), 2, 510),
     ] {
-        faults.extend(find_faults(beacons, burst, &[], |site, seed| {
+        faults.extend(find_faults(beacons, burst, &hard_runs, |site, seed| {
             site.run(4 * (seed % 2), &|_| None);
             site.run(MINUTE, &clean);
             let seconds = time_to_announce(site, dead, &clean);
