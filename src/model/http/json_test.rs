@@ -118,16 +118,36 @@ impl JsonTest {
 }
 
 /// Returns the decimal number that `text` consists of, without a plus sign.
+///
+/// Parsing it as an `f64` would add 14 KB to the static agent.
 fn quoted_number(text: &str) -> Option<&str> {
+    fn unsigned(text: &str) -> &str {
+        text.strip_prefix(['+', '-']).unwrap_or(text)
+    }
+
     let text = text.trim();
-    // The digit rules out `inf` and `NaN`.
-    let is_number = text.parse::<f64>().is_ok() && text.contains(|c: char| c.is_ascii_digit());
+    let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let (mantissa, exponent) = (unsigned(mantissa), unsigned(exponent));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let has_digits = !(whole.is_empty() && fraction.is_empty()) && !exponent.is_empty();
+    let is_digits = |part: &&str| part.bytes().all(|byte| byte.is_ascii_digit());
+    let is_number = has_digits && [whole, fraction, exponent].iter().all(is_digits);
     is_number.then(|| text.trim_prefix('+'))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_number_in_quotes_has_the_syntax_of_a_float() {
+        let symbols = ["", "+", "-", "7", ".", "e", "E", "x"];
+        for number in 0..symbols.len().pow(5) {
+            let picks = (0..5).map(|place| number / symbols.len().pow(place) % symbols.len());
+            let text = String::from_iter(picks.map(|pick| symbols[pick]));
+            assert_eq!(quoted_number(&text).is_some(), text.parse::<f64>().is_ok(), "{text}");
+        }
+    }
 
     #[test]
     fn each_test_needs_its_type_and_includes_its_bound() {
