@@ -311,4 +311,23 @@ mod tests {
         let finding = requests.finding(Mono(0)).unwrap();
         assert_eq!((finding.addr, finding.tries, finding.missed), (host(2), 1, 0));
     }
+
+    #[test]
+    fn a_retry_waits_for_a_reply_but_not_after_a_failure() {
+        let deadline = Mono(3_000_000);
+        let failure = Failure { why: FailureKind::Unreachable, text: String::new() };
+        let mut requests = Requests::new(&[host(1)], 0, 2, deadline, Mono(0));
+        requests.take_due(Mono(0)).unwrap();
+        assert_eq!(requests.wakes_at(), Mono(0).after(RESEND_AFTER_MAX));
+
+        requests.record(0, Outcome::unanswered(failure), Mono(0));
+        let retry_at = requests.wakes_at();
+        assert_eq!(retry_at, Mono(0).after(RETRY_PAUSE));
+        requests.take_due(retry_at).unwrap();
+        assert_eq!(requests.wakes_at(), deadline);
+
+        // Unlike the first request, a retry is not awaited beyond the deadline.
+        assert!(requests.finding(retry_at).is_none());
+        assert_eq!(requests.finding(deadline).unwrap().tries, 2);
+    }
 }

@@ -318,4 +318,24 @@ mod tests {
         let tested = [600, 610, 650, 660, 670].map(|at| is_tested_after_loss(&mut budget, at));
         assert_eq!(tested, [true, false, false, true, false]);
     }
+
+    #[test]
+    fn only_the_first_test_starts_after_a_probe_and_only_after_many_losses() {
+        for (is_limited, losses, expected) in
+            [(None, 6, false), (None, 7, true), (Some(false), 7, false)]
+        {
+            let mut budget = PingBudget { is_limited, losses, ..PingBudget::default() };
+            budget.record_probe_answer([203, 0, 113, 1].into());
+            assert_eq!(budget.take_burst(NOW).is_some(), expected, "{budget:?}");
+        }
+    }
+
+    #[test]
+    fn a_limit_that_was_known_explains_only_the_losses_during_its_test() {
+        for (is_limited, explained) in [(false, EXHAUSTED_WITHIN), (true, REPEATED_AFTER)] {
+            let mut budget =
+                PingBudget { is_limited: Some(is_limited), pending: 1, ..PingBudget::default() };
+            assert_eq!(budget.record_burst(false, NOW, NOW), Some(NOW.before(explained)));
+        }
+    }
 }

@@ -176,6 +176,16 @@ mod tests {
     }
 
     #[test]
+    fn even_total_loss_excuses_nothing_after_ten_clean_records() {
+        let clean = LineQuality { sent: 20, ..LineQuality::default() };
+        for (count, expected) in [(9, Some(LossPlace::Line)), (10, None)] {
+            let mut records = vec![LineQuality { lost: 20, ..clean }];
+            records.resize(1 + count, clean);
+            assert_eq!(after(&records).place, expected, "{count}");
+        }
+    }
+
+    #[test]
     fn a_handshake_that_is_as_slow_as_the_line_has_lost_nothing() {
         for (slow_us, ip, us, lost) in [
             (Some(1_600_000), PUBLIC, 1_700_000, 0),

@@ -80,3 +80,20 @@ impl Suspicion {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_further_loss_confirms_a_lossy_row_but_a_reply_does_not() {
+        let minute = |number: u64| Wall(number * 60_000);
+        let mut suspicion = Suspicion::default();
+        for number in 0..20 {
+            suspicion.weigh(Ratio(1, 2), 10, minute(number));
+        }
+        suspicion.weigh(Ratio(0, 1), 10, minute(20));
+        assert!(suspicion.lossy_since.is_some_and(|since| since < minute(19)));
+        assert_eq!(suspicion.confirmed_at, Some(minute(19)));
+    }
+}

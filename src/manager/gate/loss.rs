@@ -292,4 +292,31 @@ mod tests {
             assert_eq!(advice.condition.map(|it| it.condition), expected, "{rule:?} {is} {told}");
         }
     }
+
+    #[test]
+    fn the_third_warning_of_a_series_waits_longer_than_the_second() {
+        let pause = Duration::from_hours(1);
+        let series = u64::from(delays::LOSS_SERIES_PAUSES);
+        let mut pace = LossPace::default();
+        for (at, next_at) in [(0, 1), (1, 1 + series), (100, 101)] {
+            pace.record_warning(pause, hour(at));
+            assert_eq!(pace.warns_at, Some(hour(next_at)));
+        }
+    }
+
+    #[test]
+    fn after_an_all_clear_only_other_all_clears_of_loss_wait() {
+        let mut pace = LossPace::default();
+        pace.record_warning(Duration::from_hours(2), hour(0));
+        pace.record_all_clear(hour(10));
+        for (told, is, at, expected) in [
+            (Lossy, Fine, 11, None),
+            (Lossy, Fine, 12, Some(Fine)),
+            (Lossy, Down, 11, Some(Down)),
+            (Down, Fine, 11, Some(Fine)),
+        ] {
+            let advice = advise(None, is.since(hour(at)), told, People, pace, hour(at));
+            assert_eq!(advice.condition.map(|it| it.condition), expected, "{told} {is} {at}");
+        }
+    }
 }
