@@ -19,7 +19,6 @@ use crate::manager::evaluate::site::{LineState, SiteCause};
 use crate::manager::silences::Cause;
 use crate::model::heartbeat::Timing;
 use crate::model::maintenance::Span;
-use crate::model::stats::Ratio;
 use crate::model::wording::{BROKEN_SERVER, FailedPart};
 use crate::model::{Name, Wall};
 use crate::probe::schedule::FIRST_PROBE_WITHIN;
@@ -81,6 +80,7 @@ impl Board {
         let mut agents = Vec::new();
         for agent in self.agents.iter() {
             let line = self.agents.line(agent.no, now);
+            let loss = self.rows.probed_by(agent.no).map(|row| row.current().loss().share());
             let path = agent.path().filter(|_| agent.is_connected());
             agents.push(AgentStatus {
                 name: agent.name.clone(),
@@ -92,7 +92,7 @@ impl Board {
                 has_reported: agent.newest.is_some() || agent.awaited_record.is_some(),
                 is_lost: agent.uplink_down.is_some() || is_away(agent, now),
                 loss: if line.state == LineState::Unknown {
-                    Ratio::default()
+                    loss.sum()
                 } else {
                     line.quality.loss()
                 },

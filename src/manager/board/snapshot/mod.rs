@@ -144,7 +144,8 @@ pub struct AgentStatus {
     /// Whether the agent counts as lost: either its uplink is down, or it has been disconnected for
     /// at least [`MIN_DISCONNECTED_TIME`].
     pub is_lost: bool,
-    /// The packet loss of the agent's line, which is empty if that is not measured.
+    /// The packet loss of the agent's line. If that is not measured, it is the fraction of the
+    /// agent's recent connections that needed a retransmission.
     pub loss: Ratio,
     /// Descriptions of the targets that the agent can't check, with the reasons. They may contain
     /// untrusted text.

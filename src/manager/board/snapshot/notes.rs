@@ -62,7 +62,7 @@ impl AgentStatus {
     /// below one percent.
     pub fn describe_loss(&self) -> Option<String> {
         // The unit is hundredths of a percent.
-        if self.loss.hundredths()? < 100 {
+        if self.line.state == LineState::Unknown || self.loss.hundredths()? < 100 {
             return None;
         }
         let caveat = if self.has_unconfirmed_loss() { " (unconfirmed)" } else { "" };

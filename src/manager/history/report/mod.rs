@@ -292,10 +292,17 @@ impl Report {
         }
     }
 
-    /// Returns the packet loss of the line of the agent `site`, which is empty if that was not measured.
+    /// Returns the packet loss of the line of the agent `site`.
+    ///
+    /// Records before 0.4.0 don't measure the line. For them, this is the fraction of connections
+    /// that lost a packet, across all targets in the report.
     pub fn loss_at(&self, site: &Name) -> Ratio {
         let report = self.sites.iter().find(|report| report.name == *site);
-        report.and_then(|report| report.quality).map_or_default(|quality| quality.loss())
+        if let Some(quality) = report.and_then(|report| report.quality) {
+            return quality.loss();
+        }
+        let rows = self.targets.iter().flat_map(|target| &target.agents);
+        rows.filter(|(agent, _)| agent == site).map(|(_, stats)| stats.counted.loss).sum()
     }
 }
 

@@ -73,7 +73,7 @@ fn every_agent_is_a_site_with_its_outages_and_availability() {
     let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
     let [line_from, line_until, host_from, host_until] = [900, 800, 600, 450].map(|s| ago(s * S).0);
     let expected = format!(
-        r#""sites":[{{"name":"attic","uptime":0.75,"outages":[{{"from":{line_from},"until":{line_until},"cause":"line"}},{{"from":{host_from},"until":{host_until},"cause":"host"}}],"degraded":[],"backup":[],"loss":null}},{{"name":"cellar","uptime":null,"outages":[],"degraded":[],"backup":[],"loss":null}}]"#
+        r#""sites":[{{"name":"attic","uptime":0.75,"outages":[{{"from":{line_from},"until":{line_until},"cause":"line"}},{{"from":{host_from},"until":{host_until},"cause":"host"}}],"degraded":[],"backup":[],"loss":0}},{{"name":"cellar","uptime":null,"outages":[],"degraded":[],"backup":[],"loss":null}}]"#
     );
     assert!(report.json().contains(&expected), "{}", report.json());
     assert!(
