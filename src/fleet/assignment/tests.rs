@@ -1062,7 +1062,9 @@ fn a_customers_agent_gets_a_path_at_a_private_address_only_if_it_has_found_that(
 fn each_target_that_loses_a_customers_agent_is_logged_once() {
     let names = Vec::from_iter((100..500).map(|number| format!("page{number}")));
     let page = |name: &String| with_path("203.0.113.1:80", "/p", NO_KEYS).replacen("nas", name, 1);
-    let targets = names.iter().map(page).collect::<Vec<_>>().join(", ") + r#", "www h.org:80""#;
+    let assigned = with_path("203.0.113.1:80", "/p", r#""agents": ["shop"]"#);
+    let pages = names.iter().map(page).collect::<Vec<_>>().join(", ");
+    let targets = format!(r#"{pages}, {assigned}, "www h.org:80""#);
     let mut play = Play::new(&targets);
     play.see(".....");
     play.fleet.groups[0].token_file = Some("shop.token".to_string());

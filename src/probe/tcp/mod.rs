@@ -677,6 +677,13 @@ mod tests {
     }
 
     #[test]
+    fn a_mail_check_without_client_defaults_stays_plain() {
+        let mut target = target(25);
+        target.script.steps = Preset::new("smtp").steps();
+        assert!(optional_upgrade(&target).is_none());
+    }
+
+    #[test]
     fn a_trusted_certificate_at_an_ip_address_must_be_issued_for_it() {
         let tls = StartTls { host: String::new(), cert: Some(CertRule::Trusted) };
         let failure = fail_at_old_server(b"", vec![Step::Tls(tls)]);

@@ -215,6 +215,24 @@ fn a_warning_outlasts_restarts_and_ends_with_the_loss() {
 }
 
 #[test]
+fn the_pause_that_a_warning_begins_does_not_outdate_it_while_it_is_refused() {
+    let [at_once, delayed] = [false, true].map(|is_refused| {
+        with_hosts(&devices(1), 10, 1, |site| {
+            // A chat gets no message that has become outdated while it waited.
+            site.edit(r#""run":["/log"]"#, r#""webhook":"http://127.0.0.1/","body":"slack""#);
+            site.lossy = vec![(device(0), 25)];
+            site.is_delivery_failing = is_refused;
+            site.run(8 * MINUTE, &clean);
+            site.is_delivery_failing = false;
+            site.run(10 * MINUTE, &clean);
+            assert_eq!(story(site), "t0 lossy");
+            site.texts("phone").concat()
+        })
+    });
+    assert_eq!(delayed, at_once);
+}
+
+#[test]
 fn turning_the_warning_off_claims_no_recovery() {
     with_hosts(&devices(1), 10, 1, |site| {
         site.lossy = vec![(device(0), 25)];
@@ -269,6 +287,26 @@ fn loss_that_causes_outages_is_one_problem_and_they_mention_it() {
             assert!(site.texts("phone").concat().contains("packet loss"));
         });
     }
+}
+
+#[test]
+fn a_message_about_loss_says_if_short_outages_are_left_out() {
+    with_hosts(&devices(1), 10, 1, |site| {
+        site.lossy = vec![(device(0), 25)];
+        site.run(15 * MINUTE, &clean);
+        // The fourth outage makes the target unstable.
+        for minutes in [1, 1, 1, 1, 10] {
+            site.dead = devices(1);
+            site.run(minutes * MINUTE, &clean);
+            site.dead.clear();
+            site.run(15 * MINUTE, &clean);
+        }
+
+        let texts = site.texts("phone");
+        let mentions =
+            |text: &&str| text.contains("it keeps dropping out, and further short outages");
+        assert!(!mentions(&texts[0]) && texts.last().is_some_and(mentions), "{texts:#?}");
+    });
 }
 
 #[test]

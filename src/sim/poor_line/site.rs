@@ -52,6 +52,8 @@ pub struct Site {
     /// The hosts that lose a percentage of their pings, and the dice that choose which.
     pub lossy: Vec<(IpAddr, u64)>,
     pub dice: SeededRng,
+    /// Whether the receivers refuse their messages.
+    pub is_delivery_failing: bool,
     pub told: Vec<Told>,
     /// The number of pings across the line.
     pub pings: u64,
@@ -84,6 +86,7 @@ impl Site {
             dead: Vec::new(),
             lossy: Vec::new(),
             dice: SeededRng::new(0),
+            is_delivery_failing: false,
             told: Vec::new(),
             pings: 0,
         };
@@ -220,6 +223,9 @@ impl Site {
 
     fn step_manager(&mut self, second: u64) {
         self.manager.program.as_mut().unwrap().turn(|message| {
+            if self.is_delivery_failing {
+                return Err("refused".to_string());
+            }
             for event in message.events.iter().cloned() {
                 self.told.push(Told { second, receiver: message.alert.to_string(), event });
             }

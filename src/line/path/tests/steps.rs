@@ -311,3 +311,48 @@ fn a_target_is_no_longer_known_to_be_down_even_before_its_answer_is_released() {
     _ = monitor.evidence.record_probe(&observation(0, ip(WEB), true, at(11)), at(11));
     assert_eq!(cause(&monitor), None);
 }
+
+/// Probes the ping target [`WEB`] with `fair` requests that fit into the budget, or else with one that doesn't.
+fn ping(monitor: &mut PathMonitor<usize>, fair: u32, is_answered: bool, second: u64) {
+    let now = at(second);
+    if fair == 0 {
+        monitor.meter.budget_mut().settle(5, 0, now);
+    }
+    let pings = 1 + monitor.start_probe(0, fair.saturating_sub(1), now);
+    let probe = Observation { pings, ping_rate: 0.1, ..observation(0, ip(WEB), is_answered, now) };
+    monitor.record_result(probe, 0, now);
+    monitor.advance(now);
+}
+
+#[test]
+fn behind_a_limit_a_failure_counts_only_after_six_fair_requests_in_a_row_were_lost() {
+    for (fair_counts, expected) in [
+        (&[3][..], &[false][..]),
+        (&[0], &[true]),
+        (&[3, 2, 0], &[false, false, true]),
+        (&[3, 3, 0], &[false, false, false]),
+    ] {
+        let mut monitor = monitor(1, None);
+        monitor.meter.budget_mut().is_limited = Some(true);
+        ping(&mut monitor, 1, true, 100);
+        recorded(&mut monitor);
+        for (fair, second) in fair_counts.iter().zip((200..).step_by(100)) {
+            ping(&mut monitor, *fair, false, second);
+            monitor.advance(at(second + 60));
+        }
+        assert_eq!(recorded(&mut monitor), expected, "{fair_counts:?}");
+    }
+}
+
+#[test]
+fn after_many_losses_a_target_that_answers_is_used_to_test_for_a_limit() {
+    for is_answered in [true, false] {
+        let mut monitor = monitor(1, None);
+        for second in 1..10 {
+            monitor.meter.record_unfair_loss(ip("192.0.2.77"), at(second));
+        }
+        ping(&mut monitor, 1, is_answered, 10);
+        let destination = monitor.meter.budget().next_burst.map(|(_, ip)| ip);
+        assert_eq!(destination, is_answered.then(|| ip(WEB)));
+    }
+}

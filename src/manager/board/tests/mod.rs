@@ -314,6 +314,18 @@ fn down_when_decides_how_many_agents_must_see_a_target_down() {
 }
 
 #[test]
+fn an_event_has_the_group_of_its_target_and_the_size_of_that() {
+    let mut play = Play::new(&["a"], &["db", "web", "www"], MAJORITY);
+    play.fleet.targets[..2].iter_mut().for_each(|target| target.group = Some(name("shop")));
+    play.show(0);
+    let view = BoardView { board: &play.board, now: at(20) };
+    for (target, expected) in [("db", Some(("shop".to_string(), 2))), ("www", None)] {
+        let event = view.event(Change::outage(name(target), at(0), at(10)), &Selection::default());
+        assert_eq!(event.group.map(|group| (group.title, group.size)), expected);
+    }
+}
+
+#[test]
 fn a_down_event_names_the_latest_cause() {
     let mut play = Play::new(&["a", "b"], &["web"], r#""all""#);
     play.rows(1, "a", "+");

@@ -85,6 +85,8 @@ fn a_slow_event_says_how_long_the_answer_took() {
             "web slow at a: 312ms, over 200ms, after 30 s down",
         ]
     );
+    let row = play.row(111, "a", "web");
+    assert_eq!((row.state, row.is_lossy), (State::Slow, false));
 }
 
 #[test]

@@ -219,6 +219,8 @@ fn a_chart_is_read_once_until_the_past_changes_or_half_an_hour_is_over() {
         counting_reads(|| chart_of_web(&core, &charts, grid).unwrap()).1
     };
 
+    assert!(reads(2, 12) > 0 && reads(50, 60) > 0);
+    assert_eq!([reads(2, 12), reads(50, 60)], [0; 2]);
     let first = reads(0, 100);
     assert!(first > 0);
     // Neither a part of the same period nor the last day needs the disk.
@@ -234,12 +236,9 @@ fn a_chart_is_read_once_until_the_past_changes_or_half_an_hour_is_over() {
     assert!(reads(0, 100) > 0);
 }
 
-#[test]
-fn a_chart_of_an_old_period_has_both_ends_of_a_long_outage() {
-    let _time = time::start(1);
-    time::set_wall_at_zero(END.0 as i64);
+/// Returns a calm world in which `web` also has this `outage`.
+fn with_outage_of_web(outage: Span) -> World {
     let mut world = World::calm();
-    let outage = hours(5, 90);
     for run in &mut world.runs {
         for (at, body) in run.records.iter_mut().filter(|(at, _)| outage.contains(*at)) {
             if matches!(body, Body::Result(sample) if sample.target == name("web")) {
@@ -247,7 +246,14 @@ fn a_chart_of_an_old_period_has_both_ends_of_a_long_outage() {
             }
         }
     }
-    let data = Data::new(&world, None);
+    world
+}
+
+#[test]
+fn a_chart_of_an_old_period_has_both_ends_of_a_long_outage() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(END.0 as i64);
+    let data = Data::new(&with_outage_of_web(hours(5, 90)), None);
     data.archive();
     let mut expected = report_at_now(&data, hours(0, 102)).outages;
     expected.retain(|it| it.target == name("web") && it.ms > 3 * world::DAY);
@@ -283,4 +289,27 @@ fn a_chart_has_the_outages_that_are_too_old_for_memory_even_after_an_abandoned_r
         assert!(cancellation::run(Box::new(is_cancelled), ask).is_err());
         assert_eq!(ask().unwrap().outages, expected, "after {allowed} reads");
     }
+}
+
+#[test]
+fn a_chart_has_an_old_outage_once_even_if_the_long_term_files_have_it_too() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(END.0 as i64);
+    let data = Data::new(&with_outage_of_web(hours(90, 92)), None);
+    update(&data.manager(1 << 30), &data.fleet, Duties::ArchiveAndLongTermFiles);
+    let mut expected = report_at_now(&data, hours(0, 102)).outages;
+    expected.retain(|outage| outage.target == name("web"));
+
+    // Only the later outage is within the 90 days in memory.
+    time::set_wall_at_zero((END.0 + 88 * world::DAY) as i64);
+    let outages = || {
+        let core = data.manager(1 << 30);
+        let charts = ChartReader::new(Trends::of(&core));
+        chart_of_web(&core, &charts, Grid::covering(hours(0, 102), HOUR)).unwrap().outages
+    };
+    assert_eq!(outages(), expected);
+
+    data.delete_records(END);
+    fs::remove_dir_all(data.path().join("archive")).unwrap();
+    assert_eq!(outages().len(), expected.len());
 }

@@ -241,3 +241,36 @@ fn further_agents_are_read_only_for_a_failure_that_has_no_witness_yet() {
         assert_eq!(read.len(), expected, "{wanted:?}: {read:?}");
     }
 }
+
+#[test]
+fn a_narrow_scope_keeps_what_can_excuse_an_outage_only_if_outages_are_needed() {
+    let text = world::fleet_text(&[])
+        .replace(r#"{"name":"attic","#, r#"{"name":"attic","anchors":["vpn"],"#);
+    let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+    for (needs_outages, expected) in [(false, &["till"][..]), (true, &["gate", "till", "vpn"])] {
+        let mut scope = Scope::new(hours(0, 24), &fleet, 100).unwrap();
+        scope.narrow_to(vec![name("till")], needs_outages);
+        assert_eq!(Vec::from_iter(scope.targets.keys().map(Name::as_str)), expected);
+    }
+}
+
+#[test]
+fn a_search_gives_up_on_a_file_of_another_day_or_a_later_format() {
+    let data = archived();
+    let scope = exact(&data, hours(24, 48));
+    let day = Day::of(scope.window.from);
+    let is_found =
+        || ArchivedDay::search(&ArchiveDir::new(data.path(), Id(1)), day, &scope).is_some();
+    assert!(is_found());
+
+    let path = data.file(Id(1), 1);
+    let text = fs::read_to_string(&path).unwrap();
+    let (rows, _) = text.trim_end().rsplit_once('\n').unwrap();
+    let mut trailer = r#"{"format":2,"rows":4}"#.to_string();
+    crate::model::record::add_checksum(&mut trailer, 0);
+    fs::write(&path, format!("{rows}\n{trailer}")).unwrap();
+    assert!(!is_found());
+
+    fs::copy(data.file(Id(1), 2), &path).unwrap();
+    assert!(!is_found());
+}

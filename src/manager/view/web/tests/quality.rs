@@ -5,16 +5,21 @@ use super::golden::{GROUP_TOKEN, after_an_hour};
 use super::*;
 use crate::base::time_zone::Zone;
 use crate::base::units::format_utc;
+use crate::fleet::Selection;
+use crate::manager::evaluate::health::State;
 use crate::manager::store::replay::tests::made::{
     ONE_SEGMENT, called, epoch, goes_on, name, note, start,
 };
 use crate::model::line::{LineEvidence, LineQuality};
+use crate::model::maintenance::Span;
 use crate::model::record::ClockDetail;
+use crate::model::stats::buckets::Grid;
 use crate::model::{Failure, FailureKind, Id, PathState};
 
 const MINUTE: u64 = 60 * S;
 const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
+const ANY: &str = r#","down_when":"any""#;
 
 fn serve(data: &Path, fleet: &str) -> Arc<Web> {
     note(data);
@@ -33,16 +38,22 @@ fn ping(target: &str, at: Wall, us: u64, has_lost_one: bool) -> Body {
     Body::Result(sample)
 }
 
-/// Returns a server for two agents that have pinged `vpn`, which has these `keys`, for six hours. Three
-/// hours ago, `north` lost 6 % of its pings for an hour, and its line lost `line_lost` of 100.
-fn after_a_lossy_hour(data: &Path, keys: &str, interval_s: u64, line_lost: u64) -> Arc<Web> {
+/// Returns a server for two agents that have pinged `vpn`, which has these `keys`, for six hours. In the hour
+/// that `ended` so long ago, `north` lost 6 % of its pings, and its line lost `line_lost` of 100.
+fn after_a_lossy_hour(
+    data: &Path,
+    ended: u64,
+    keys: &str,
+    interval_s: u64,
+    line_lost: u64,
+) -> Arc<Web> {
     time::set_wall_at_zero(NOW.0 as i64);
     for (id, agent) in [(7, "north"), (8, "south")] {
         called(data, Id(id), agent);
         let mut run = epoch(data, Id(id), 1, Epoch(id), ONE_SEGMENT);
         for (number, left) in (0..=6 * HOUR).rev().step_by((interval_s * S) as usize).enumerate() {
             let at = ago(left);
-            let is_bad = agent == "north" && (2 * HOUR..3 * HOUR).contains(&left);
+            let is_bad = agent == "north" && (ended..ended + HOUR).contains(&left);
             run.take(run.last() + 1, at, ping("vpn", at, 12_000, is_bad && number % 16 == 0));
             if left % MINUTE == 0 {
                 let lost = if is_bad { line_lost } else { 0 };
@@ -70,7 +81,6 @@ fn link(page: &str, mark: &str) -> Option<String> {
 
 #[test]
 fn a_bar_is_amber_for_loss_that_enough_agents_see_and_that_is_not_the_lines() {
-    const ANY: &str = r#","down_when":"any""#;
     for (keys, interval_s, line_lost, is_amber) in [
         (ANY, 10, 0, true),
         ("", 10, 0, false),
@@ -81,9 +91,28 @@ fn a_bar_is_amber_for_loss_that_enough_agents_see_and_that_is_not_the_lines() {
     ] {
         let _time = time::start(1);
         let dir = tempfile::tempdir().unwrap();
-        let page = ask(&after_a_lossy_hour(dir.path(), keys, interval_s, line_lost), "/");
+        let web = after_a_lossy_hour(dir.path(), 2 * HOUR, keys, interval_s, line_lost);
+        let page = ask(&web, "/");
         let row = part(&page, "id=\"t-vpn\"", "</tr>");
         assert_eq!(row.contains("bar-partial"), is_amber, "{keys} {interval_s} {line_lost}: {row}");
+    }
+}
+
+#[test]
+fn loss_is_ongoing_if_enough_agents_see_it_and_it_is_not_the_lines() {
+    for (keys, interval_s, line_lost, expected) in
+        [(ANY, 10, 0, Some("north")), ("", 10, 0, None), (ANY, 10, 6, None), (ANY, 300, 0, None)]
+    {
+        let _time = time::start(1);
+        let dir = tempfile::tempdir().unwrap();
+        let web = after_a_lossy_hour(dir.path(), 0, keys, interval_s, line_lost);
+        let loss =
+            web.trends.lock_data().past.ongoing_loss(&name("vpn"), NOW, &Selection::default());
+        assert_eq!(
+            loss.map(|loss| loss.agent),
+            expected.map(name),
+            "{keys} {interval_s} {line_lost}"
+        );
     }
 }
 
@@ -133,6 +162,25 @@ fn the_pages_say_since_when_a_target_has_lost_packets_although_the_board_has_onl
 }
 
 #[test]
+fn bars_stay_amber_until_the_target_is_no_longer_lossy() {
+    let _time = time::start(1);
+    let dir = tempfile::tempdir().unwrap();
+    let web = after_six_hours(dir.path(), |minutes| u32::from(minutes > 240));
+    let past = &web.trends.lock_data().past;
+    let (cam, all) = (name("cam"), Selection::default());
+    let changes = past.changes(&cam, None, ago(6 * HOUR), &all);
+    let [.., (began, State::Slow), (ended, State::Up), _] = changes[..] else {
+        panic!("{changes:?}")
+    };
+    assert!(ended > ago(3 * HOUR), "{changes:?}");
+
+    let grid = Grid::covering(Span { from: began, until: NOW }, 15 * MINUTE);
+    for (bar, span) in past.bars(&cam, None, grid, NOW, &all).iter().zip(grid.buckets()) {
+        assert_eq!(bar.is_poor, span.from < ended, "{span:?} {changes:?}");
+    }
+}
+
+#[test]
 fn the_requests_of_a_failed_probe_are_charted_at_its_own_time() {
     let _time = time::start(1);
     let dir = tempfile::tempdir().unwrap();
@@ -151,7 +199,7 @@ fn the_requests_of_a_failed_probe_are_charted_at_its_own_time() {
 fn links_lead_through_the_periods_as_far_as_there_is_history() {
     let _time = time::start(1);
     let dir = tempfile::tempdir().unwrap();
-    let web = after_a_lossy_hour(dir.path(), "", 10, 0);
+    let web = after_a_lossy_hour(dir.path(), 2 * HOUR, "", 10, 0);
     let open = |query: &str| ask(&web, &format!("/target/vpn{query}"));
     let figures = |page: &str| words(part(page, "chart-figures\">", "</ul>"));
 
@@ -235,8 +283,9 @@ fn an_outage_of_a_site_keeps_its_start_after_thirty_days() {
     assert!(list.contains("15 Oct"), "{list}");
 }
 
-/// Returns a server for four groups of 70 targets, such as `athens-7`, whose results `probe` makes.
-fn large_fleet(data: &Path, probe: impl Fn(&str, Wall, u64) -> Body) -> Arc<Web> {
+/// Returns a server for four groups of 70 targets, such as `athens-7`, after so many `rounds` of
+/// results, which `probe` makes.
+fn large_fleet(data: &Path, rounds: u64, probe: impl Fn(&str, Wall, u64) -> Body) -> Arc<Web> {
     time::set_wall_at_zero(NOW.0 as i64);
     let groups = ["athens", "berlin", "lisbon", "vienna"];
     let targets = Vec::from_iter(
@@ -256,9 +305,9 @@ fn large_fleet(data: &Path, probe: impl Fn(&str, Wall, u64) -> Body) -> Arc<Web>
     );
     let mut board = web.core.board();
     for (round, (index, (_, target))) in
-        (0..20).flat_map(|round| [round; 280].into_iter().zip(targets.iter().enumerate()))
+        (0..rounds).flat_map(|round| [round; 280].into_iter().zip(targets.iter().enumerate()))
     {
-        let at = ago((19 - round) * 10 * S);
+        let at = ago((rounds - 1 - round) * 10 * S);
         let record =
             Record { seq: round * 280 + index as u64 + 1, at, body: probe(target, at, round) };
         board.replay_record(&name("pi"), Epoch(1), &record, |at| at, NOW);
@@ -276,7 +325,7 @@ fn ids<'p>(page: &'p str, prefix: &str) -> Vec<&'p str> {
 fn the_worst_targets_are_listed_across_groups() {
     let _time = time::start(1);
     let dir = tempfile::tempdir().unwrap();
-    let web = large_fleet(dir.path(), |target, at, round| match target {
+    let web = large_fleet(dir.path(), 20, |target, at, round| match target {
         "vienna-60" => ping(target, at, 1_000, round % 5 == 0),
         "berlin-9" => ping(target, at, 50_000, round == 0),
         "lisbon-33" => ping(target, at, 90_000, false),
@@ -298,7 +347,7 @@ fn the_worst_targets_are_listed_across_groups() {
 fn the_first_page_has_every_group_and_its_banner_sums_up_those_that_fail() {
     let _time = time::start(1);
     let dir = tempfile::tempdir().unwrap();
-    let web = large_fleet(dir.path(), |target, at, round| {
+    let web = large_fleet(dir.path(), 20, |target, at, round| {
         let has_failed = target.starts_with("vienna") || target.starts_with("lisbon-1");
         result(target, at, !has_failed || round < 7)
     });
@@ -312,4 +361,19 @@ fn the_first_page_has_every_group_and_its_banner_sums_up_those_that_fail() {
     let page = ask(&web, &format!("/{rest}"));
     assert_eq!(ids(&page, "<tr id=\"t-berlin-").len(), 70);
     assert!(!page.contains("<details>"), "{page}");
+}
+
+#[test]
+fn the_banner_gives_one_age_only_if_most_targets_failed_together() {
+    for (late_count, expected) in [(10, "down mostly for 9 min"), (35, "down for 1 min to 9 min")] {
+        let _time = time::start(1);
+        let dir = tempfile::tempdir().unwrap();
+        let web = large_fleet(dir.path(), 60, |target, at, round| {
+            let number = target.strip_prefix("vienna-").map(|it| it.parse::<u64>().unwrap());
+            let first_failure = number.map(|number| if number < late_count { 50 } else { 2 });
+            result(target, at, first_failure.is_none_or(|first| round < first))
+        });
+        let banner = words(part(&ask(&web, "/"), "id=\"verdict\"", "</section>"));
+        assert!(banner.contains(expected), "{banner}");
+    }
 }
