@@ -302,6 +302,17 @@ fn two_agents_on_one_directory_never_both_run() {
 }
 
 #[test]
+fn an_agent_whose_lock_is_deleted_takes_it_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut running, addr) = start(dir.path());
+    let lock = dir.path().join("lock");
+    std::fs::remove_file(&lock).unwrap();
+    running.stderr.line("is available again");
+    assert!(std::fs::File::open(&lock).unwrap().try_lock().is_err());
+    Peer::greet(addr, 1, 2);
+}
+
+#[test]
 fn listening_beyond_loopback_without_a_key_needs_insecure() {
     let dir = tempfile::tempdir().unwrap();
     let refused =

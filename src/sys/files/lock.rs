@@ -47,9 +47,11 @@ pub fn lock(dir: &Path) -> Result<DirLock> {
 
 /// Locks an existing directory, or returns `None` if another process holds the lock.
 pub fn try_lock(dir: &Path) -> Result<Option<DirLock>> {
-    if has_listener(dir) {
-        return Ok(None);
-    }
+    if has_listener(dir) { Ok(None) } else { try_lock_again(dir) }
+}
+
+/// Like [`try_lock`], for the program that has lost the lock. The control socket may still be its own.
+pub(super) fn try_lock_again(dir: &Path) -> Result<Option<DirLock>> {
     match acquire(&dir.join(LOCK)) {
         Ok(file) => Ok(Some(DirLock(Some(file)))),
         Err(TryLockError::WouldBlock) => Ok(None),
@@ -68,8 +70,8 @@ pub fn is_locked(dir: &Path) -> Result<bool> {
 }
 
 /// Returns whether `held` is still the lock of the directory at `dir`. That ends if the disk is
-/// unmounted, for example, or if a read-only one becomes writable.
-pub fn still_locks(held: &DirLock, dir: &Path) -> bool {
+/// unmounted or the file is deleted, for example, or if a read-only disk becomes writable.
+pub(super) fn still_locks(held: &DirLock, dir: &Path) -> bool {
     let path = dir.join(LOCK);
     match &held.0 {
         Some(file) => is_at(file, &path),

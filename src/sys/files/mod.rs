@@ -41,7 +41,7 @@ pub use edit::{Account, OthersAccess, compare_and_replace, has_acl};
 pub use identity::load_or_create_identity;
 pub use limits::process_limits;
 pub use line_file::LineFile;
-pub use lock::{CONTROL_SOCKET, DirLock, is_locked, lock, still_locks, try_lock};
+pub use lock::{CONTROL_SOCKET, DirLock, is_locked, lock, try_lock};
 pub use mount_watch::{check_dir_identity, watch_data_dir};
 pub use procfs::{boot_id, read_text, uptime_ms, write_process_metrics};
 pub use run_as_owner::is_root;

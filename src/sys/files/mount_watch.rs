@@ -5,7 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::identity::{ID_BYTES_MAX, parse_identity};
-use super::{DirLock, disk, display_path, read_bounded, still_locks, try_lock};
+use super::lock::{DirLock, still_locks, try_lock_again};
+use super::{disk, display_path, read_bounded};
 use crate::base::error::{Error, Result};
 use crate::model::Id;
 use crate::sys::clock;
@@ -44,7 +45,7 @@ pub fn watch_data_dir(
                 }
                 _ => continue,
             }
-            match try_lock(&dir) {
+            match try_lock_again(&dir) {
                 Ok(Some(new_lock)) => lock = new_lock,
                 Ok(None) => log::exit_with(format!(
                     "data directory {dir_name} is in use by another process"
