@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use super::units::{start_agent, start_manager};
 use super::{Dice, setting, spooled, wait_until};
 use crate::support::{
-    Link, Proxy, Running, Site, get, has_more_than_zero, own_loopback, run, until,
+    Answer, Link, Proxy, Running, Site, get_with, has_more_than_zero, own_loopback, run, until,
 };
 
 const NAMES: [&str; 3] = ["alpha", "beta", "gamma"];
@@ -157,18 +157,22 @@ impl Soak {
         until(&format!("{count} targets to be {state}"), || {
             // Scraping without a pause would take most of the manager's time.
             wait_until(Instant::now() + Duration::from_millis(250));
-            let metrics = get(self.http, "/metrics/short").body;
+            let metrics = self.get("/metrics/short").body;
             let states = metrics.lines().filter(|line| line.starts_with("tcpmon_target_state{"));
             (states.filter(|line| line.ends_with(&ending)).count() == count).then_some(())
         });
     }
 
+    /// Requests `path` with the token that the manager's service has created.
+    fn get(&self, path: &str) -> Answer {
+        let token = fs::read_to_string(self.site.path("manager/page.token")).unwrap();
+        get_with(self.http, path, &[("Authorization", &format!("Bearer {}", token.trim()))])
+    }
+
     fn request_pages(&self) {
-        until("the manager to be ready", || {
-            (get(self.http, "/readyz").status == 200).then_some(())
-        });
+        until("the manager to be ready", || (self.get("/readyz").status == 200).then_some(()));
         for page in PAGES {
-            get(self.http, page).status(200);
+            self.get(page).status(200);
         }
     }
 

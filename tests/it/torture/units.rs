@@ -23,14 +23,14 @@ pub fn start_agent(site: &Site, name: &str, listen: &str) -> (Running, SocketAdd
 /// Starts the manager. Returns it and its HTTP address.
 pub fn start_manager(site: &Site) -> (Running, SocketAddr) {
     let mut command = command_of(MANAGER_UNIT, site);
-    assert!(command.get_args().any(|arg| arg == "--http"), "the unit has no --http");
+    command.args(["--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"]);
     command.args(["--name", "main", "--data"]).arg(site.path("manager"));
     let mut manager = Running::start(&mut command);
     let line = manager.stdout.line("http on ");
     (manager, line.trim_start_matches("http on ").parse().unwrap())
 }
 
-/// Builds the command that a unit runs, with the site's files and free ports on loopback.
+/// Builds the command that a unit runs, with the site's files.
 fn command_of(unit: &str, site: &Site) -> Command {
     let environment: BTreeMap<&str, &str> = values(unit, "Environment=")
         .map(|value| value.trim_matches('"').split_once('=').expect("NAME=VALUE"))
@@ -48,8 +48,6 @@ fn command_of(unit: &str, site: &Site) -> Command {
     for word in &words[1..] {
         if let Some(file) = word.strip_prefix("@SYSCONFDIR@/tcpmon/") {
             command.arg(site.path(file));
-        } else if word.parse::<SocketAddr>().is_ok() {
-            command.arg("127.0.0.1:0");
         } else {
             command.arg(word);
         }
