@@ -313,6 +313,17 @@ fn an_agent_whose_lock_is_deleted_takes_it_again() {
 }
 
 #[test]
+fn an_agent_exits_if_another_process_has_replaced_its_lock() {
+    let dir = tempfile::tempdir().unwrap();
+    let (running, _) = start(dir.path());
+    let replacement = dir.path().join("replacement");
+    let held = std::fs::File::create(&replacement).unwrap();
+    held.lock().unwrap();
+    std::fs::rename(&replacement, dir.path().join("lock")).unwrap();
+    running.finish().code(1).stderr_has("is in use by another process");
+}
+
+#[test]
 fn listening_beyond_loopback_without_a_key_needs_insecure() {
     let dir = tempfile::tempdir().unwrap();
     let refused =
