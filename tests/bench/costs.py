@@ -32,13 +32,13 @@ BUDGET_MIB = 256
 years.NOW = (years.NOW - 18 * HOUR) // DAY * DAY + 18 * HOUR
 
 
-def least_cpu_s(*command: object, repeats: int = 5, text: str = "") -> float:
+def least_cpu_s(*command: object, repeats: int = 5) -> float:
     """Returns the CPU time of the fastest run. The output goes to a file, because grep stops early at /dev/null."""
     seconds = []
     for _ in range(repeats):
         before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
         with open(options.dir / "output", "w") as output:
-            subprocess.run([str(word) for word in command], check=True, input=text, text=True, stdout=output)
+            subprocess.run([str(word) for word in command], check=True, stdout=output)
         seconds.append(sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before)
     return min(seconds)
 
@@ -115,11 +115,6 @@ def export(program: Path) -> float:
     return export_s / least_cpu_s("grep", "-hF", '"site-0-2"', *data.glob("history/*/*.jsonl"))
 
 
-def add_urls_s(program: Path, count: int) -> float:
-    urls = "".join(f"http://shop.example.org/page{number}\n" for number in range(count))
-    return min(least_cpu_s(program, "add", "-", *paths(new_data({"targets": []})), repeats=1, text=urls) for _ in range(3))
-
-
 def set_among_groups_s(program: Path, count: int) -> float:
     fleet = {
         "agents": [{"name": f"pi{number}", "address": f"127.0.0.1:{20_000 + number}"} for number in range(count)],
@@ -134,7 +129,6 @@ def costs(programs: Path) -> Figures:
     data = with_history("sites", TARGETS, DAYS, 22, SITES)
     figures = archive_and_reports(program, data) | edits(program, data)
     figures["export"] = export(program)
-    figures["add"] = add_urls_s(program, 20_000) / add_urls_s(program, 2_000)
     figures["set"] = set_among_groups_s(program, 1_000) / set_among_groups_s(program, 100)
     return figures
 

@@ -8,13 +8,12 @@ use crate::years::{figure, run};
 /// The script's name for a figure, its description, and its reference.
 type Figure = (&'static str, &'static str, f64);
 
-const COSTS: [Figure; 7] = [
+const COSTS: [Figure; 6] = [
     ("edit_cpu", "CPU time after add, pause or set slow=, to that of a start", 0.1),
     ("edit_read", "bytes read after such an edit, to those of a start", 0.1),
     ("yesterday", "a report on the last archived day, to one on the day before", 2.0),
     ("summaries", "archiving a summarised probe, to reporting on a stored one", 0.3),
     ("export", "export of one target in 20, to grep -F", 2.0),
-    ("add", "add - with 20,000 URLs on one host, to a tenth", 12.0),
     ("set", "set with 1,000 groups and ungrouped URLs, to a tenth", 12.0),
 ];
 

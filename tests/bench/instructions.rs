@@ -11,6 +11,8 @@ use crate::table::Table;
 
 const RECORDS: u64 = 100_000;
 const TARGETS: usize = 10_000;
+const VALGRIND_OPTIONS: [&str; 3] =
+    ["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"];
 
 pub fn instructions(dir: &Dir, table: &mut Table) {
     if Command::new("valgrind").arg("--version").output().is_err() {
@@ -18,12 +20,13 @@ pub fn instructions(dir: &Dir, table: &mut Table) {
     }
     history(dir, table);
     configuration(dir, table);
+    let growth = add_urls(dir, 20_000) / add_urls(dir, 2_000);
+    table.at_most("add -: instructions for 20,000 URLs on one host, to a tenth", "x", 12.0, growth);
 }
 
 /// Starts a program whose instructions are counted.
 fn counted(dir: &Dir, name: &str, program: &str, args: &[&str]) -> Running {
-    let tool = ["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null", program];
-    Running::start("valgrind", &[&tool, args].concat(), &dir.join(name))
+    Running::start("valgrind", &[&VALGRIND_OPTIONS, &[program][..], args].concat(), &dir.join(name))
 }
 
 /// Ends a counted program if it is still running, and returns the number of its instructions.
@@ -78,4 +81,19 @@ fn configuration(dir: &Dir, table: &mut Table) {
     site.until_rows(TARGETS as u64);
     let per_target = (count(site.agent) + count(manager)) / TARGETS as f64;
     table.at_most("a configuration: instructions to apply a target", "", 174_000.0, per_target);
+}
+
+/// Returns the instructions that `add -` takes for this many URLs on one host.
+fn add_urls(dir: &Dir, urls: usize) -> f64 {
+    let data = dir.join(&format!("add-{urls}"));
+    let (config, list) = (data.with_extension("json"), data.with_extension("txt"));
+    fs::write(&config, r#"{"targets": []}"#).expect("write a file");
+    let lines = (0..urls).map(|number| format!("http://shop.example.org/page{number}\n"));
+    fs::write(&list, lines.collect::<String>()).expect("write a file");
+
+    let shell = ["-c", r#"exec valgrind "$@" <"$0""#, arg(&list)];
+    let command = [MANAGER, "add", "-", "--config", arg(&config), "--data", arg(&data)];
+    let mut add = Running::start("sh", &[&shell[..], &VALGRIND_OPTIONS, &command].concat(), &data);
+    add.wait();
+    count(add)
 }
