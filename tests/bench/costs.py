@@ -32,7 +32,7 @@ BUDGET_MIB = 256
 years.NOW = (years.NOW - 18 * HOUR) // DAY * DAY + 18 * HOUR
 
 
-def least_cpu_s(*command: object, repeats: int = 5) -> float:
+def least_cpu_s(*command: object, repeats: int) -> float:
     """Returns the CPU time of the fastest run. The output goes to a file, because grep stops early at /dev/null."""
     seconds = []
     for _ in range(repeats):
@@ -41,6 +41,13 @@ def least_cpu_s(*command: object, repeats: int = 5) -> float:
             subprocess.run([str(word) for word in command], check=True, stdout=output)
         seconds.append(sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before)
     return min(seconds)
+
+
+def cpu_ratio(command: list[object], baseline: list[object]) -> float:
+    """Compares the fastest runs of two commands. They take turns, because the machine's speed can halve for seconds."""
+    turns = [[least_cpu_s(*words, repeats=1) for words in (command, baseline)] for _ in range(25)]
+    command_s, baseline_s = map(min, zip(*turns))
+    return command_s / baseline_s
 
 
 def peak_mib(child: Process) -> float:
@@ -78,8 +85,8 @@ def serve_page(program: Path, data: Path) -> Process:
 
 
 def archive_and_reports(program: Path, data: Path) -> Figures:
-    def report_s(days_ago: int, repeats: int) -> float:
-        return least_cpu_s(program, "report", *paths(data), "--json", "--since", date(days_ago), "--until", date(days_ago - 1), repeats=repeats)
+    def report(days_ago: int) -> list[object]:
+        return [program, "report", *paths(data), "--json", "--since", date(days_ago), "--until", date(days_ago - 1)]
 
     manager = start(program, "serve", *paths(data))
     wait_until("the records are archived", lambda: len(list(data.glob(f"archive/*/{date(1)}.jsonl"))) == len(SITES))
@@ -87,7 +94,7 @@ def archive_and_reports(program: Path, data: Path) -> Figures:
     stop(manager)
     stored_s = least_cpu_s(program, "report", *paths(data), "--json", "--since", date(0), repeats=3)
     # The report replays the 18 hours of the last day, and the hour before.
-    return {"summaries": archive_s / (DAYS * 24 - 18) / (stored_s / 19), "yesterday": report_s(1, 9) / report_s(2, 9)}
+    return {"summaries": archive_s / (DAYS * 24 - 18) / (stored_s / 19), "yesterday": cpu_ratio(report(1), report(2))}
 
 
 def edits(program: Path, data: Path) -> Figures:
@@ -111,8 +118,8 @@ def export(program: Path) -> float:
     manager = start(program, "serve", *paths(data))
     wait_until("the targets are known", (data / "fleet.catalogue").exists)
     stop(manager)
-    export_s = least_cpu_s(program, "export", "--data", data, "--since", "30d", "site-0-2")
-    return export_s / least_cpu_s("grep", "-hF", '"site-0-2"', *data.glob("history/*/*.jsonl"))
+    grep = ["grep", "-hF", '"site-0-2"', *data.glob("history/*/*.jsonl")]
+    return cpu_ratio([program, "export", "--data", data, "--since", "30d", "site-0-2"], grep)
 
 
 def set_among_groups_s(program: Path, count: int) -> float:
