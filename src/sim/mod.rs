@@ -237,6 +237,14 @@ fn a_crash_loop_keeps_the_boots_in_order() {
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
+/// In this run, a restored agent shortens its list of runs while the manager's disk is failing.
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn a_failing_disk_keeps_the_boots_in_order() {
+    let config = RunConfig { seed: 14_000_102, duration: Duration::from_hours(1) };
+    run(config).unwrap_or_else(|violation| panic!("{violation}"));
+}
+
 /// In this run, an agent returns during an outage, and its first results don't confirm that yet.
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]

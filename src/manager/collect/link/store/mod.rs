@@ -277,7 +277,7 @@ impl Store {
         if let Err(error) = self.account_for(status, continuing) {
             self.handle_disk_error(&error);
             let to_fetch = lock(&self.link.inner).shown.to_fetch;
-            self.set_held(merge_ranges(self.link.announced_epochs(), status), to_fetch);
+            self.set_held(resume::merge_unchecked(self.link.announced_epochs(), status), to_fetch);
         }
         if !new_runs.is_empty() {
             self.resume(status, new_runs);
@@ -302,19 +302,4 @@ impl Store {
             inner.shown.to_fetch = to_fetch;
         }
     }
-}
-
-/// Returns the ranges of records that the agent holds according to `status`, merged with the
-/// ranges that it reported earlier.
-///
-/// This is used as a fallback if a disk error prevents comparing the reported ranges with the
-/// stored history.
-fn merge_ranges(mut held: Vec<EpochRange>, status: &Status) -> Vec<EpochRange> {
-    let mut listed = status.epochs.clone();
-    for range in &mut listed {
-        let index = held.iter().position(|earlier| earlier.epoch == range.epoch);
-        let earlier_last = index.map_or(0, |index| held.remove(index).last);
-        range.last = range.last.max(earlier_last);
-    }
-    [held, listed].concat()
 }

@@ -105,6 +105,22 @@ impl Store {
     }
 }
 
+/// Merges the ranges in `status` with those that the agent has `announced` before, and drops none.
+///
+/// This is used if a disk error prevents comparing them with the stored history.
+pub(super) fn merge_unchecked(announced: Vec<EpochRange>, status: &Status) -> Vec<EpochRange> {
+    let ranks = announced.iter().map(|range| range.epoch).zip(0..).collect();
+    let mut listed = status.epochs.clone();
+    let mut unlisted = Vec::new();
+    for earlier in announced {
+        match listed.iter_mut().find(|range| range.epoch == earlier.epoch) {
+            Some(range) => range.last = range.last.max(earlier.last),
+            None => unlisted.push(earlier),
+        }
+    }
+    merge(&listed, &unlisted, &ranks, &status.forks)
+}
+
 /// Inserts the `unlisted` runs among the `listed` ones, by their `ranks` in the previous list.
 /// Clock correction relies on that order. The current run stays last.
 fn merge(
@@ -191,5 +207,13 @@ mod tests {
         ] {
             assert_eq!(merge(&runs(listed), &runs(unlisted), &ranks, &forks), runs(expected));
         }
+    }
+
+    #[test]
+    fn omitted_runs_keep_their_order_while_the_disk_fails() {
+        let run = |epoch, last| EpochRange { epoch: Epoch(epoch), first: 1, last };
+        let status = Status { epochs: vec![run(1, 4), run(3, 8)], ..Status::default() };
+        let merged = merge_unchecked(vec![run(1, 5), run(2, 6), run(3, 7)], &status);
+        assert_eq!(merged, [run(1, 5), run(2, 6), run(3, 8)]);
     }
 }
