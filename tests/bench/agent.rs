@@ -1,11 +1,13 @@
 //! Agent benchmarks: scheduling accuracy, memory use and maximum probe rate.
 
+use std::cell::Cell;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
 use tcpmon::sys::clock;
 
+use crate::compare::alternate;
 use crate::load::{Hole, Sink, Site, Stretch, bare_loop, fleet};
 use crate::support::{Dir, NAME};
 use crate::table::Table;
@@ -95,19 +97,33 @@ fn send_slow_body(mut stream: TcpStream) -> io::Result<()> {
     stream.write_all(end.as_bytes())
 }
 
-/// How many probes a second an agent can make and record on one core, also compared with a bare
-/// loop of connects on the same core in the same minute.
+/// How many probes a second an agent can make and record on one core, compared with a bare loop of
+/// connects on the same core.
+///
+/// The agent also spends time on each tick that it skips. The load therefore follows the loop's
+/// rate, because a fixed one would leave a slow machine more ticks to skip for each probe.
 pub fn flat(dir: &Dir, table: &mut Table) {
     const PORTS: usize = 64;
+    const TARGETS: usize = 60_000;
+    /// The scheduled probes for each connect that the loop makes.
+    const OVERLOAD: f64 = 1.7;
     let sink = Sink::start(dir, PORTS, Some(1));
-    let bare = bare_loop(dir, &sink, Some(0));
-    let mut site = Site::start(dir, "flat", Some(0), &["--spool-limit", "256MiB"]);
-    let many = fleet(site.agent_addr, 60_000, "1s", |n| sink.ports[n % PORTS]);
-    site.configure(dir, "flat", &many, 60_000);
-    clock::sleep(Duration::from_secs(3));
-    let rate = Stretch::watch(&site, 10).rate();
-
-    table.at_least("flat out, one core: probes, to a bare loop's", "", 0.59, rate / bare);
+    let loop_rate = Cell::new(0.0);
+    let loop_us = |_| {
+        loop_rate.set(bare_loop(dir, &sink, Some(0)));
+        1e6 / loop_rate.get()
+    };
+    let agent_us = |round| {
+        let name = format!("flat-{round}");
+        let mut site = Site::start(dir, &name, Some(0), &["--spool-limit", "256MiB"]);
+        let interval = format!("{:.0}ms", 1e3 * TARGETS as f64 / (OVERLOAD * loop_rate.get()));
+        let many = fleet(site.agent_addr, TARGETS, &interval, |n| sink.ports[n % PORTS]);
+        site.configure(dir, &name, &many, TARGETS as u64);
+        clock::sleep(Duration::from_secs(3));
+        1e6 / Stretch::watch(&site, 10).rate()
+    };
+    let [loop_us, agent_us] = alternate([&loop_us, &agent_us]);
+    table.at_least("flat out, one core: probes, to a bare loop's", "", 0.59, loop_us / agent_us);
 }
 
 /// The same probe rate with a hundred targets and with a hundred thousand.
