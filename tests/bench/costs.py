@@ -46,7 +46,7 @@ def least_cpu_s(*command: object, repeats: int) -> float:
 def cpu_ratio(command: list[object], baseline: list[object]) -> float:
     """Compares the fastest runs of two commands. They take turns, because the machine's speed can halve for seconds."""
     turns = [[least_cpu_s(*words, repeats=1) for words in (command, baseline)] for _ in range(25)]
-    command_s, baseline_s = map(min, zip(*turns))
+    command_s, baseline_s = map(min, zip(*turns, strict=True))
     return command_s / baseline_s
 
 
