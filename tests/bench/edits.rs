@@ -1,4 +1,7 @@
-//! Measures how a year of edits to the fleet affects startup time, memory use and report time.
+//! Measures how a year of edits to the fleet affects the manager's start, its memory and a report.
+//!
+//! The work is counted in instructions. At 100,000 targets a run takes many seconds, and the speed
+//! of a virtual machine changes more from one run to the next than the edits add.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -8,21 +11,29 @@ use tcpmon::sys::clock;
 use tcpmon::testing::format_count;
 
 use crate::fake::Waiting;
-use crate::manager::{age, fill, run, serve, targets};
-use crate::support::Dir;
+use crate::instructions::{count, counted, has_valgrind};
+use crate::manager::{age, fill, run, run_with, serve, targets};
+use crate::support::{Dir, Running, SCRIPT_TIMEOUT, until};
 use crate::table::Table;
 use crate::web::complete;
 
 const DAY_MS: u64 = 86_400_000;
 const EDITS_PER_DAY: u64 = 10;
-const FIGURES: [&str; 3] = ["start until the page is complete", "memory", "report"];
+const SERVE: [&str; 5] = ["serve", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"];
+/// The CPU time per second below which a manager counts as idle.
+const IDLE_CPU_US: f64 = 50_000.0;
+const FIGURES: [&str; 3] =
+    ["instructions until the page is complete", "memory", "instructions for a report"];
 
 pub fn edits(_: &Dir, table: &mut Table) {
-    for (count, memory_goal) in [(1_000, 1.3), (100_000, 1.2)] {
-        let dir = Dir::new(&format!("edits-{count}"));
+    if !has_valgrind() {
+        return eprintln!("edits: skipped, as there is no valgrind");
+    }
+    for (size, memory_goal) in [(1_000, 1.3), (100_000, 1.2)] {
+        let dir = Dir::new(&format!("edits-{size}"));
         let waiting = [Waiting::new(0)];
-        let (manager, data) = serve(&dir, &waiting, &targets(count), "1h");
-        fill(&dir, &waiting, &targets(count), 1_000_000, 1_000_000 / count as u64);
+        let (manager, data) = serve(&dir, &waiting, &targets(size), "1h");
+        fill(&dir, &waiting, &targets(size), 1_000_000, 1_000_000 / size as u64);
         drop(manager);
         age(&data);
 
@@ -32,23 +43,18 @@ pub fn edits(_: &Dir, table: &mut Table) {
         let unedited = backdate(&stored, year_ago);
         let edited = unedited.clone() + &year_of_edits(&unedited, year_ago);
 
-        // Alternate between the two and keep the minimums, because other programs add noise.
-        let mut least = [[f64::MAX; 3]; 2];
-        for _ in 0..9 {
-            for (text, least) in [&unedited, &edited].into_iter().zip(&mut least) {
-                fs::write(&path, text).expect("write the catalogue");
-                for (least, measured) in least.iter_mut().zip(measure(&dir)) {
-                    *least = measured.min(*least);
-                }
-                let loaded = fs::read_to_string(&path).expect("read the catalogue");
-                let added = loaded.strip_prefix(text).expect("the edits must be valid");
-                assert!(added.is_empty(), "the edits must lead to the current fleet: {added:.999}");
-            }
-        }
+        let [before, after] = [unedited, edited].map(|text| {
+            fs::write(&path, &text).expect("write the catalogue");
+            let figures = measure(&dir);
+            let loaded = fs::read_to_string(&path).expect("read the catalogue");
+            let added = loaded.strip_prefix(&text).expect("the edits must be valid");
+            assert!(added.is_empty(), "the edits must lead to the current fleet: {added:.999}");
+            figures
+        });
         for (no, goal) in [1.2, memory_goal, 1.2].into_iter().enumerate() {
             let what =
-                format!("{} targets, ten edits a day: {}", format_count(count as u64), FIGURES[no]);
-            table.at_most(&what, "x", goal, least[1][no] / least[0][no]);
+                format!("{} targets, ten edits a day: {}", format_count(size as u64), FIGURES[no]);
+            table.at_most(&what, "x", goal, after[no] / before[no]);
         }
     }
 }
@@ -108,17 +114,28 @@ fn with(entry: &str, member: &str) -> String {
     format!("{},{member}}}", entry.trim_end_matches('}'))
 }
 
-/// Returns the [`FIGURES`], in seconds and KiB.
+/// Returns the [`FIGURES`].
 fn measure(dir: &Dir) -> [f64; 3] {
-    let began = clock::mono();
-    let mut manager = run(dir, &["serve", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"]);
+    finish_archiving(dir);
+    let start = count(when_complete(run_with(counted, dir, &SERVE)));
+    // The memory needs a run of its own, because Valgrind adds to it.
+    let memory = when_complete(run(dir, &SERVE)).status("VmHWM");
+
+    let mut report = run_with(counted, dir, &["report", "--json", "--since", "30d"]);
+    report.wait();
+    [start, memory, count(report)]
+}
+
+/// Runs a manager until it is idle. Otherwise, each run would find more days archived than the last.
+fn finish_archiving(dir: &Dir) {
+    let manager = when_complete(run(dir, &SERVE));
+    until("the manager is idle", SCRIPT_TIMEOUT, || {
+        (manager.cpu_us_per_second(5) < IDLE_CPU_US).then_some(())
+    });
+}
+
+fn when_complete(mut manager: Running) -> Running {
     manager.listening(1);
     complete(&manager);
-    let start = clock::mono().since(began);
-    let memory = manager.status("VmHWM");
-    drop(manager);
-
-    let began = clock::mono();
-    run(dir, &["report", "--json", "--since", "30d"]).wait();
-    [start.as_secs_f64(), memory, clock::mono().since(began).as_secs_f64()]
+    manager
 }

@@ -1,6 +1,7 @@
 //! Counts instructions with Valgrind, for the work whose time varies too much to reveal a regression.
 
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 
 use crate::fake::Waiting;
@@ -15,7 +16,7 @@ const VALGRIND_OPTIONS: [&str; 3] =
     ["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"];
 
 pub fn instructions(dir: &Dir, table: &mut Table) {
-    if Command::new("valgrind").arg("--version").output().is_err() {
+    if !has_valgrind() {
         return eprintln!("instructions: skipped, as there is no valgrind");
     }
     history(dir, table);
@@ -24,13 +25,17 @@ pub fn instructions(dir: &Dir, table: &mut Table) {
     table.at_most("add -: instructions for 20,000 URLs on one host, to a tenth", "x", 12.0, growth);
 }
 
+pub fn has_valgrind() -> bool {
+    Command::new("valgrind").arg("--version").output().is_ok()
+}
+
 /// Starts a program whose instructions are counted.
-fn counted(dir: &Dir, name: &str, program: &str, args: &[&str]) -> Running {
-    Running::start("valgrind", &[&VALGRIND_OPTIONS, &[program][..], args].concat(), &dir.join(name))
+pub fn counted(program: &str, args: &[&str], place: &Path) -> Running {
+    Running::start("valgrind", &[&VALGRIND_OPTIONS, &[program][..], args].concat(), place)
 }
 
 /// Ends a counted program if it is still running, and returns the number of its instructions.
-fn count(mut program: Running) -> f64 {
+pub fn count(mut program: Running) -> f64 {
     if !program.has_ended() {
         let pid = program.status("Pid").to_string();
         let _ = Command::new("sh").args(["-c", "kill \"$0\"", &pid]).status();
@@ -47,14 +52,14 @@ fn history(dir: &Dir, table: &mut Table) {
     let data = write_fleet(dir, &waiting, &targets(50), "10s");
     let config = dir.join("fleet.json");
     let files = ["--config", arg(&config), "--data", arg(&data)];
-    let manager = counted(dir, "serve", MANAGER, &[&["serve"], &files[..]].concat());
+    let manager = counted(MANAGER, &[&["serve"], &files[..]].concat(), &dir.join("serve"));
     fill(dir, &waiting, &targets(50), RECORDS, 6);
     let per_record = count(manager) / RECORDS as f64;
     table.at_most("a backlog: instructions to store a record", "", 15_000.0, per_record);
     age(&data);
 
     let args = [&["report", "--json", "--since", "1d"], &files[..]].concat();
-    let mut report = counted(dir, "report", MANAGER, &args);
+    let mut report = counted(MANAGER, &args, &dir.join("report"));
     report.wait();
     table.at_most(
         "a report: instructions for a record",
@@ -69,7 +74,7 @@ fn configuration(dir: &Dir, table: &mut Table) {
     let sink = Sink::start(dir, 1, None);
     let agent_data = dir.join("agent-data");
     let args = ["--listen", "127.0.0.1:0", "--name", NAME, "--data", arg(&agent_data)];
-    let mut agent = counted(dir, "agent", AGENT, &args);
+    let mut agent = counted(AGENT, &args, &dir.join("agent"));
     let agent_addr = agent.listening(1)[0];
     let manager_data = dir.join("large-data");
     let site = Site { agent, agent_data, agent_addr, manager: None, manager_data };
@@ -77,7 +82,7 @@ fn configuration(dir: &Dir, table: &mut Table) {
     let config = dir.join("large.json");
     fs::write(&config, fleet(agent_addr, TARGETS, "1h", |_| sink.ports[0])).expect("write a file");
     let args = ["serve", "--config", arg(&config), "--data", arg(&site.manager_data)];
-    let manager = counted(dir, "large", MANAGER, &args);
+    let manager = counted(MANAGER, &args, &dir.join("large"));
     site.until_rows(TARGETS as u64);
     let per_target = (count(site.agent) + count(manager)) / TARGETS as f64;
     table.at_most("a configuration: instructions to apply a target", "", 174_000.0, per_target);

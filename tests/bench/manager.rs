@@ -50,6 +50,15 @@ pub fn write_fleet(dir: &Dir, agents: &[Waiting], targets: &[Name], interval: &s
 
 /// Starts a command of the manager on the fleet file and the data of [`serve`].
 pub fn run(dir: &Dir, command: &[&str]) -> Running {
+    run_with(Running::start, dir, command)
+}
+
+/// Like [`run`], with another function in place of [`Running::start`].
+pub fn run_with(
+    start: fn(&str, &[&str], &Path) -> Running,
+    dir: &Dir,
+    command: &[&str],
+) -> Running {
     let (config, data) = (dir.join("fleet.json"), dir.join("manager-data"));
     let more: &[&str] = match command[0] {
         "audit" => &[],
@@ -58,7 +67,7 @@ pub fn run(dir: &Dir, command: &[&str]) -> Running {
         _ => &["--config", arg(&config)],
     };
     let args = [command, more, &["--data", arg(&data)]].concat();
-    Running::start(MANAGER, &args, &dir.join(command[0]))
+    start(MANAGER, &args, &dir.join(command[0]))
 }
 
 /// How fast a manager stores the backlog of a real agent.
