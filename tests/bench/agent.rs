@@ -1,6 +1,5 @@
 //! Agent benchmarks: scheduling accuracy, memory use and maximum probe rate.
 
-use std::cell::Cell;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
@@ -99,25 +98,15 @@ fn send_slow_body(mut stream: TcpStream) -> io::Result<()> {
 
 /// How many probes a second an agent can make and record on one core, compared with a bare loop of
 /// connects on the same core.
-///
-/// The agent also spends time on each tick that it skips. The load therefore follows the loop's
-/// rate, because a fixed one would leave a slow machine more ticks to skip for each probe.
 pub fn flat(dir: &Dir, table: &mut Table) {
     const PORTS: usize = 64;
     const TARGETS: usize = 60_000;
-    /// The scheduled probes for each connect that the loop makes.
-    const OVERLOAD: f64 = 1.7;
     let sink = Sink::start(dir, PORTS, Some(1));
-    let loop_rate = Cell::new(0.0);
-    let loop_us = |_| {
-        loop_rate.set(bare_loop(dir, &sink, Some(0)));
-        1e6 / loop_rate.get()
-    };
+    let loop_us = |_| 1e6 / bare_loop(dir, &sink, Some(0));
     let agent_us = |round| {
         let name = format!("flat-{round}");
         let mut site = Site::start(dir, &name, Some(0), &["--spool-limit", "256MiB"]);
-        let interval = format!("{:.0}ms", 1e3 * TARGETS as f64 / (OVERLOAD * loop_rate.get()));
-        let many = fleet(site.agent_addr, TARGETS, &interval, |n| sink.ports[n % PORTS]);
+        let many = fleet(site.agent_addr, TARGETS, "1s", |n| sink.ports[n % PORTS]);
         site.configure(dir, &name, &many, TARGETS as u64);
         clock::sleep(Duration::from_secs(3));
         1e6 / Stretch::watch(&site, 10).rate()
