@@ -13,13 +13,15 @@ use tcpmon::testing::format_count;
 use crate::fake::Waiting;
 use crate::instructions::{count, counted, has_valgrind};
 use crate::manager::{age, fill, run, run_with, serve, targets};
-use crate::support::{Dir, Running, SCRIPT_TIMEOUT, until};
+use crate::support::{Dir, Running, until};
 use crate::table::Table;
 use crate::web::complete;
 
 const DAY_MS: u64 = 86_400_000;
 const EDITS_PER_DAY: u64 = 10;
 const SERVE: [&str; 5] = ["serve", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"];
+/// Under Valgrind, a manager with 100,000 targets takes minutes to start.
+const WAIT_MAX: Duration = Duration::from_mins(10);
 /// The CPU time per second below which a manager counts as idle.
 const IDLE_CPU_US: f64 = 50_000.0;
 const FIGURES: [&str; 3] =
@@ -129,13 +131,12 @@ fn measure(dir: &Dir) -> [f64; 3] {
 /// Runs a manager until it is idle. Otherwise, each run would find more days archived than the last.
 fn finish_archiving(dir: &Dir) {
     let manager = when_complete(run(dir, &SERVE));
-    until("the manager is idle", SCRIPT_TIMEOUT, || {
+    until("the manager is idle", WAIT_MAX, || {
         (manager.cpu_us_per_second(5) < IDLE_CPU_US).then_some(())
     });
 }
 
-fn when_complete(mut manager: Running) -> Running {
-    manager.listening(1);
-    complete(&manager);
+fn when_complete(manager: Running) -> Running {
+    complete(&manager, WAIT_MAX);
     manager
 }

@@ -294,7 +294,7 @@ pub fn history(dir: &Dir, table: &mut Table) {
     manager.listening(1);
     let seconds = clock::mono().since(began).as_secs_f64();
     table.timing("ten million records: manager's start", "s", 1.0, seconds);
-    complete(&manager);
+    complete(&manager, SCRIPT_TIMEOUT);
     let seconds = clock::mono().since(began).as_secs_f64();
     table.timing("ten million records: start until the page is complete", "s", 10.0, seconds);
 }

@@ -16,8 +16,8 @@ pub const AGENT: &str = env!("CARGO_BIN_EXE_tcpmon-agent");
 pub const MANAGER: &str = env!("CARGO_BIN_EXE_tcpmon-manager");
 /// The agent's name in fleets, hellos and keys.
 pub const NAME: &str = "bench";
-/// Longest wait for a program. Under Valgrind, a manager with 100,000 targets takes minutes to start.
-pub const SCRIPT_TIMEOUT: Duration = Duration::from_mins(10);
+/// Longest wait for a program.
+pub const SCRIPT_TIMEOUT: Duration = Duration::from_mins(1);
 /// Clock ticks of `/proc/PID/stat` in a second: 100 wherever Linux runs.
 const TICK_MS: u64 = 10;
 

@@ -2,6 +2,7 @@
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
 
 use tcpmon::sys::clock;
 
@@ -25,13 +26,11 @@ fn get(http: SocketAddr, path: &str) -> (String, f64) {
 }
 
 /// Waits until the figures of a manager's pages are complete. Returns their address.
-pub fn complete(manager: &Running) -> SocketAddr {
-    let http = until("http", SCRIPT_TIMEOUT, || {
+pub fn complete(manager: &Running, within: Duration) -> SocketAddr {
+    let http = until("http", within, || {
         manager.said().lines().find_map(|line| line.strip_prefix("http on ")?.parse().ok())
     });
-    until("the history is read", SCRIPT_TIMEOUT, || {
-        get(http, "/readyz").0.starts_with("ok").then_some(())
-    });
+    until("the history is read", within, || get(http, "/readyz").0.starts_with("ok").then_some(()));
     http
 }
 
@@ -44,7 +43,7 @@ pub fn web(dir: &Dir, table: &mut Table) {
     age(&data);
     let manager = run(dir, &["serve", "--http", "127.0.0.1:0"]);
     let _agents = waiting.each_ref().map(|agent| agent.greet(RECORDS));
-    let http = complete(&manager);
+    let http = complete(&manager, SCRIPT_TIMEOUT);
     for (path, reference_ms) in [
         ("/", 100.0),
         ("/metrics", 500.0),
